@@ -56,6 +56,7 @@ add_library(qfs_fs STATIC
     cmd/endpoint/revision.c
     cmd/endpoint/side.c
     cmd/endpoint/update.c
+    cmd/files/copy.c
     cmd/files/diff.c
     cmd/files/exposure.c
     cmd/files/get.c
@@ -67,6 +68,7 @@ add_library(qfs_fs STATIC
     cmd/files/put.c
     cmd/files/reports.c
     cmd/files/rollout.c
+    cmd/files/save.c
     cmd/files/since.c
     cmd/files/spare.c
     cmd/files/trust.c

@@ -176,7 +176,8 @@ const struct command rows_files[] = {
      .needed = {"PATH"},
      .usage = "PATH [REV] [-m WHY] [--now] [--wait] [-n] [--json]",
      .summary = "Puts a file or directory back as it was, in one revision.",
-     .text = "Without REV it undoes the last change of PATH. PATH may have been removed since.\n"
+     .text = "Without REV it undoes the last change of PATH, such as a whole save of an editor. "
+             "PATH may have been removed since.\n"
              "A rollback is a new revision, so it can be undone.\n",
      .options = {{NOW_OPTION},
                  {WAIT_OPTION},

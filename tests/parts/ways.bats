@@ -211,3 +211,17 @@ empty_input() {
     ends_with 2 'standard input has the token' quorumfs put app/k --token-file /dev/fd/0 < <(cat token)
     same value "$(<"$M1/app/k")" good
 }
+
+patterns() {
+    local pattern
+    echo 1 >src/private
+    for pattern in src/private ./src/private "$S/src/private"; do
+        q publish src app -n --exclude "$pattern" 2>errors
+        grep -c 'leaves nothing out.*did you mean "/private"' errors
+    done
+    mkdir src/src && echo 1 >src/src/private
+    q publish src app --exclude private --exclude src/private --exclude doc/absent --exclude .git 2>errors
+    same warnings "$(<errors)" ''
+}
+
+@test "publish warns of an --exclude that begins with the path of the source" { by_each_way patterns; }

@@ -348,9 +348,9 @@ static int check_type(struct comparison *k, const char *path, mode_t type)
 static bool is_excluded(const struct comparison *k, const char *path, bool is_dir)
 {
     const char *below = side_below(k->new, path), *slash = strrchr(path, '/');
-    bool matches = false;
+    bool excluded = false;
 
-    for (size_t i = 0; !matches && i < k->c->n_repeated; i++) {
+    for (size_t i = 0; i < k->c->n_repeated; i++) {
         if (k->c->repeated[i].option != CLIENT_EXCLUDE)
             continue;
         char *pattern = client_memory(strdup(k->c->repeated[i].value));
@@ -359,12 +359,14 @@ static bool is_excluded(const struct comparison *k, const char *path, bool is_di
 
         if (is_dir && len > 0 && pattern[len - 1] == '/')
             pattern[len - 1] = 0;
-        matches = strchr(pattern, '/')
-                      ? !fnmatch(pattern + dot + (pattern[dot] == '/'), below, FNM_PATHNAME)
-                      : !fnmatch(pattern, slash ? slash + 1 : path, 0);
+        const bool matches = strchr(pattern, '/') ? !fnmatch(pattern + dot + (pattern[dot] == '/'),
+                                                             below, FNM_PATHNAME)
+                                                  : !fnmatch(pattern, slash ? slash + 1 : path, 0);
         free(pattern);
+        k->c->repeated[i].is_settled |= matches;
+        excluded |= matches;
     }
-    return matches;
+    return excluded;
 }
 
 static int compare_typed(struct comparison *k, const char *path, mode_t was, mode_t is, bool deep);

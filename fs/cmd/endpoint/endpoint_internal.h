@@ -31,7 +31,7 @@ struct endpoint_ops {
 };
 
 struct update_ops {
-    int (*begin)(struct update *u, uint32_t depth);
+    int (*begin)(struct update *u, const struct revision_scope *scopes, size_t n_scopes);
     int (*mkdir)(struct update *u, const char *path);
     int (*touch)(struct update *u);
     int (*put)(struct update *u, const struct update_value *value);

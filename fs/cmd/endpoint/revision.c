@@ -217,6 +217,13 @@ static int explain(struct client *c, const char *text, int error)
     return client_fail(c, "cannot look at revision \"%s\": %s", text, client_strerror(error));
 }
 
+int64_t revision_at_time(struct client *c, int64_t ns)
+{
+    int64_t rev = 0;
+
+    return find_name(c, name_of_time(c, ns), &rev) ? 0 : rev;
+}
+
 bool revision_is_spelled(struct client *c, const char *word)
 {
     return name_in_at(c, word) != NULL;

@@ -18,9 +18,15 @@ static const struct update_ops *ops_of(const struct update *u)
 
 int update_begin(struct client *c, const char *path, uint32_t depth, struct update *u)
 {
-    assert(*path != '/');
+    return update_begin_some(c, path, &(struct revision_scope){path, depth}, 1, u);
+}
+
+int update_begin_some(struct client *c, const char *path, const struct revision_scope *scopes,
+                      size_t n_scopes, struct update *u)
+{
+    assert(*path != '/' && n_scopes > 0);
     *u = (struct update){.c = c, .path = path, .tree = {.root = -1, .top = ""}};
-    return ops_of(u)->begin(u, depth);
+    return ops_of(u)->begin(u, scopes, n_scopes);
 }
 
 int update_mkdir(struct update *u, const char *path)

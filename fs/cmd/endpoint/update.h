@@ -7,6 +7,7 @@
 
 #include "fs/cmd/endpoint/compare.h"
 #include "fs/cmd/endpoint/patience.h"
+#include "fs/cmd/endpoint/revision.h"
 
 struct update {
     struct client *c;
@@ -35,6 +36,9 @@ struct update_value {
 /* Its view has at least `path`, with so many levels below it. update_end follows, also after a
  * failure. */
 int update_begin(struct client *c, const char *path, uint32_t depth, struct update *u);
+/* The same with a view of at least these scopes, which lie within `path`. */
+int update_begin_some(struct client *c, const char *path, const struct revision_scope *scopes,
+                      size_t n_scopes, struct update *u);
 /* Makes the directory as mkdir(1) does. */
 int update_mkdir(struct update *u, const char *path);
 int update_touch(struct update *u);

@@ -51,32 +51,18 @@ static int take_words(struct client *c, struct diff_words *out)
 static int find_range(struct client *c, const struct diff_words *w, const char *path,
                       int64_t *old_rev, int64_t *new_rev)
 {
-    int status = w->old_rev ? revision_find(c, w->old_rev, true, old_rev)
-                            : last_change_find(c, path, old_rev);
+    struct last_change last = {0};
+    const int status =
+        w->old_rev ? revision_find(c, w->old_rev, true, old_rev) : last_change_find(c, path, &last);
 
+    if (!w->old_rev)
+        *old_rev = last.before;
     if (!status && !w->old_rev && !*old_rev)
         return client_usage(c,
                             "bad revision \"%s\", and the history has no change of such a path "
                             "either; see quorumfs help diff",
                             w->path);
     return status ? status : revision_find(c, w->new_rev ? w->new_rev : "head", true, new_rev);
-}
-
-/* Notes in `p` what has changed between the two revisions. */
-static int find_changes(struct patch *p, int64_t old_rev, int64_t new_rev)
-{
-    const int64_t last = old_rev < new_rev ? new_rev : old_rev;
-    int status = 0;
-
-    for (int64_t at = old_rev < new_rev ? old_rev : new_rev; !status && at < last;) {
-        struct events events = {0};
-
-        status = events_read_some(p->c, p->path, &at, last, &events);
-        for (size_t i = 0; i < events.n; i++)
-            patch_touch(p, &events.list[i]);
-        events_free(&events);
-    }
-    return status;
 }
 
 int client_diff(struct client *c)
@@ -86,12 +72,13 @@ int client_diff(struct client *c)
     int64_t old_rev = 0, new_rev = 0;
     int status = take_words(c, &w);
 
+    p.skips_swap_files = !w.old_rev;
     if (!status)
         status = endpoint_open(c, w.path, false, &p.path);
     if (!status)
         status = find_range(c, &w, p.path, &old_rev, &new_rev);
     if (!status)
-        status = find_changes(&p, old_rev, new_rev);
+        status = patch_touch_between(&p, old_rev, new_rev);
     if (!status && !p.touched && (status = revision_knows_path(c, p.path, old_rev)) &&
         w.path == c->words[1] && w.path && !w.new_rev && revision_is_spelled(c, w.path)) {
         /* `diff 40 43`: there is no file of that name, so it is the second revision. */
@@ -99,7 +86,7 @@ int client_diff(struct client *c)
         p.path = "";
         status = revision_find(c, w.path, true, &new_rev);
         if (!status)
-            status = find_changes(&p, old_rev, new_rev);
+            status = patch_touch_between(&p, old_rev, new_rev);
     }
     if (!status)
         status = pager_begin(c);

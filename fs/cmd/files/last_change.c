@@ -1,120 +1,274 @@
 #include "fs/cmd/files/last_change.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "fs/cmd/endpoint/endpoint.h"
 #include "fs/cmd/endpoint/revision.h"
-#include "fs/cmd/files/patch.h"
+#include "fs/cmd/files/save.h"
 #include "fs/cmd/files/spare.h"
+#include "store/base/units.h"
 
-enum { REVISIONS_MAX = 10000, WINDOW_MAX = 1 << 16 };
+enum {
+    CHANGES_MAX = 10000, /* that are looked at, and turn out to be none */
+    FOREIGN_MAX = 1000,  /* revisions of other processes between two steps of a save */
+    PAUSE_MAX_S = 60,    /* between two such steps */
+    CHOICES_MAX = 8,
+    WINDOW_MAX = 1 << 16,
+};
 
-static int is_change(struct client *c, const char *path, const struct event *events, size_t n,
-                     bool *out)
+/* ---- The log, read backwards as far as it is needed ---- */
+
+struct history {
+    struct client *c;
+    const char *path;
+    struct events events;   /* newest first */
+    int64_t oldest, unread; /* the revisions behind `oldest` are still to be read, up to `unread` */
+    int64_t window;
+};
+
+static struct patch patch_of(struct client *c, const char *path)
 {
-    const size_t mark = client_mark(c);
-    struct patch p = {.c = c, .path = path};
+    return (struct patch){.c = c, .path = path, .skips_swap_files = true};
+}
+
+/* Reads until there is an event with that index, or all behind the revision `floor` is read. The
+ * window grows quickly where there is nothing, since a restore skips a billion revisions. */
+static int read_back(struct history *h, size_t index, int64_t floor)
+{
+    const struct patch p = patch_of(h->c, h->path);
+    struct events *all = &h->events;
+    int status = 0;
+
+    while (!status && index >= all->n && h->unread > floor) {
+        const int64_t first = h->unread - h->window > floor ? h->unread - h->window : floor;
+        struct events some = {0};
+
+        for (int64_t at = first; !status && at < h->unread;)
+            status = events_read_some(h->c, h->path, &at, h->unread, &some);
+        client_memory(ARRAY_RESERVE(all->list, all->cap, all->n + some.n + 1) ? NULL : h);
+        for (size_t i = some.n; i-- > 0;) {
+            if (patch_skips(&p, &some.list[i]))
+                continue;
+            all->list[all->n++] = some.list[i];
+            some.list[i].line = NULL;
+        }
+        h->window *= some.n == 0 || h->window < WINDOW_MAX ? 2 : 1;
+        h->unread = first;
+        events_free(&some);
+    }
+    return status;
+}
+
+/* The same, but only for the time in which the step before `step` can lie. */
+static int read_step_before(struct history *h, size_t index, const struct event *step)
+{
+    int64_t floor;
+
+    if (index < h->events.n)
+        return 0;
+    floor = revision_at_time(h->c, step->time_ns - PAUSE_MAX_S * SECOND);
+    if (floor < h->oldest || floor >= step->rev) /* the writer's clock may be wrong */
+        floor = h->oldest;
+    return read_back(h, index, floor);
+}
+
+/* ---- What counts as a change ---- */
+
+/* Compares what was touched, and clears the patch. `is_exact`: owners and added attributes count.
+ */
+static int differs(struct patch *p, int64_t old_rev, int64_t new_rev, bool is_exact, bool *out)
+{
+    const size_t mark = client_mark(p->c);
     struct side after = {.root = -1, .top = ""}, before = after;
     struct comparison k = {
-        .c = c, .old = &after, .new = &before, .owners = true, .lost_xattrs = true};
+        .c = p->c, .old = &after, .new = &before, .owners = is_exact, .lost_xattrs = is_exact};
     size_t leased = 0;
-    int status;
+    int status = patch_open(p, new_rev, &after);
 
-    for (size_t i = 0; i < n; i++)
-        patch_touch(&p, &events[i]);
-    status = patch_open(&p, events->rev, &after);
     if (!status)
-        status = patch_open(&p, events_revision_before(events), &before);
+        status = patch_open(p, old_rev, &before);
     if (!status)
-        status = patch_compare(&p, &k);
+        status = patch_compare(p, &k);
     if (!status)
-        status = spare_changes(&k, path, &after, NULL, &leased);
+        status = spare_changes(&k, p->path, &after, NULL, &leased);
     *out = k.changes.n > 0;
     compare_fini(&k);
     side_close(&after);
     side_close(&before);
-    patch_clear(&p);
-    client_release(c, mark);
+    patch_clear(p);
+    client_release(p->c, mark);
     return status;
 }
 
-static int search_backwards(struct client *c, const char *path, const struct events *events,
-                            size_t *looked_at, int64_t *before)
+/* For the events from the index `first` up to `end`, taken together. */
+static int is_change(struct history *h, size_t first, size_t end, bool *out)
 {
-    bool found = false;
+    const struct event *list = h->events.list;
+    struct patch p = patch_of(h->c, h->path);
+
+    for (size_t i = first; i < end; i++)
+        patch_touch(&p, &list[i]);
+    return differs(&p, events_revision_before(&list[end - 1]), list[first].rev, true, out);
+}
+
+/* ---- One save ---- */
+
+struct extent { /* indexes of events */
+    size_t first, end;
+    size_t uncertain_end; /* of what may belong to it too */
+    bool is_mixed;        /* with a change by another process */
+};
+
+/* Appends the revision at the index `at`. `foreign` has the indexes of those that others have made
+ * in between. */
+static int extend(struct history *h, struct extent *x, size_t at, const size_t *foreign, size_t n)
+{
     int status = 0;
 
-    for (size_t end = events->n, first; !status && !found && end > 0; end = first) {
-        first = events_start_of_revision(events, end);
-        if (++*looked_at > REVISIONS_MAX)
-            return client_fail(
-                c, "the last %d changes of \"%s\" concern only files with a lease: name a revision",
-                REVISIONS_MAX, path);
-        status = is_change(c, path, &events->list[first], end - first, &found);
-        *before = found ? events_revision_before(&events->list[first]) : 0;
-    }
+    for (size_t i = 0; !status && !x->is_mixed && i < n; i++)
+        status =
+            is_change(h, foreign[i], events_end_of_revision(&h->events, foreign[i]), &x->is_mixed);
+    x->end = events_end_of_revision(&h->events, at);
     return status;
 }
 
-/* The window grows quickly where there is nothing, since a restore skips a billion revisions. */
-static int find_until(struct client *c, const char *path, int64_t last, int64_t *before)
+static int find_extent(struct history *h, size_t first, struct extent *x)
 {
-    int64_t oldest = 0, window = 16;
-    size_t looked_at = 0;
-    int status = endpoint_status(c, "compacted", &oldest);
+    struct event step = h->events.list[first];
+    size_t foreign[FOREIGN_MAX], n = 0;
+    struct save save;
 
-    *before = 0;
-    while (!status && !*before && last > oldest) {
-        const int64_t first = last - window > oldest ? last - window : oldest;
-        struct events events = {0};
+    *x = (struct extent){.first = first, .end = events_end_of_revision(&h->events, first)};
+    if (!save_begin(&save, &step))
+        return 0;
+    for (size_t at = x->end; n < FOREIGN_MAX; at = events_end_of_revision(&h->events, at)) {
+        int status = read_step_before(h, at, &step);
+        const struct event *e = &h->events.list[at];
 
-        for (int64_t at = first; !status && at < last;)
-            status = events_read_some(c, path, &at, last, &events);
-        if (!status)
-            status = search_backwards(c, path, &events, &looked_at, before);
-        window *= events.n == 0 || window < WINDOW_MAX ? 2 : 1;
-        last = first;
-        events_free(&events);
+        if (status || at == h->events.n)
+            return status;
+        if (e->member == step.member && e->time_ns &&
+            step.time_ns - e->time_ns > PAUSE_MAX_S * SECOND)
+            return 0;
+        switch (save_judge(&save, e)) {
+        case SAVE_STEP:
+            step = *e;
+            status = extend(h, x, at, foreign, n);
+            if (status)
+                return status;
+            n = 0;
+            break;
+        case SAVE_UNCERTAIN:
+            if (n == 0)
+                x->uncertain_end = events_end_of_revision(&h->events, at);
+            break;
+        case SAVE_FOREIGN:
+            foreign[n++] = at;
+            break;
+        case SAVE_PENDING:
+            break;
+        case SAVE_BEFORE:
+            return 0;
+        }
     }
+    return 0;
+}
+
+/* Names the revision before each run of one process, oldest first. */
+static const char *list_choices(struct history *h, size_t first, size_t end)
+{
+    const char *text = "";
+    size_t n = 0;
+
+    for (size_t i = end; i-- > first && n < CHOICES_MAX;) {
+        const struct event *e = &h->events.list[i];
+
+        if (n > 0 && (e[1].rev == e->rev || (e[1].pid == e->pid && e[1].member == e->member)))
+            continue;
+        text = client_format(h->c, "%s%s%" PRId64 " (before %s \"%s\"%s%s)", text, n++ ? ", " : "",
+                             events_revision_before(e), e->what, e->path, *e->command ? " by " : "",
+                             e->command);
+    }
+    return text;
+}
+
+static int describe(struct history *h, const struct extent *x, struct last_change *out)
+{
+    bool is_uncertain = false;
+    const int status =
+        x->uncertain_end > x->end ? is_change(h, x->end, x->uncertain_end, &is_uncertain) : 0;
+
+    out->before = events_revision_before(&h->events.list[x->end - 1]);
+    if (x->is_mixed || is_uncertain)
+        out->choices = list_choices(h, x->first, is_uncertain ? x->uncertain_end : x->end);
     return status;
 }
 
-int last_change_find(struct client *c, const char *path, int64_t *before)
+/* ---- The last one ---- */
+
+static int search(struct history *h, struct last_change *out)
+{
+    struct extent x = {0};
+
+    for (int i = 0; i < CHANGES_MAX; i++) {
+        int status = read_back(h, x.end, h->oldest);
+        bool found = false;
+
+        if (status || x.end == h->events.n)
+            return status;
+        status = find_extent(h, x.end, &x);
+        if (!status)
+            status = is_change(h, x.first, x.end, &found);
+        if (status || found)
+            return status ? status : describe(h, &x, out);
+    }
+    return client_fail(
+        h->c, "the last %d changes of \"%s\" concern only files with a lease: name a revision",
+        CHANGES_MAX, h->path);
+}
+
+static int find_until(struct client *c, const char *path, int64_t last, struct last_change *out)
+{
+    struct history h = {.c = c, .path = path, .unread = last, .window = 1};
+    int status = endpoint_status(c, "compacted", &h.oldest);
+
+    if (!status)
+        status = search(&h, out);
+    events_free(&h.events);
+    return status;
+}
+
+int last_change_find(struct client *c, const char *path, struct last_change *out)
 {
     int64_t head = 0;
     const int status = revision_head(c, &head);
 
-    *before = 0;
-    return status ? status : find_until(c, path, head, before);
+    *out = (struct last_change){0};
+    return status ? status : find_until(c, path, head, out);
 }
 
 int last_change_check_no_undo(struct client *c, const char *path, int64_t before)
 {
-    struct side now = {.root = -1, .top = ""}, then = now;
-    struct comparison k = {.c = c, .old = &now, .new = &then};
-    int64_t earlier, head = 0;
-    size_t leased = 0;
+    struct patch p = patch_of(c, path);
+    struct last_change earlier = {0};
+    int64_t head = 0;
+    bool is_new = false;
     int status = find_until(c, path, before, &earlier);
 
-    if (status || !earlier)
+    if (status || !earlier.before)
         return status;
     status = revision_head(c, &head);
     if (!status)
-        status = revision_open(c, head, path, REVISION_DEEP, &now);
+        status = patch_touch_between(&p, earlier.before, head);
     if (!status)
-        status = revision_open(c, earlier, path, REVISION_DEEP, &then);
-    if (!status)
-        status = compare(&k, path, true);
-    if (!status)
-        status = spare_changes(&k, path, &now, NULL, &leased);
-    if (!status && k.changes.n == 0)
-        status =
-            client_fail(c,
-                        "the last change of \"%s\" has itself undone one: name revision %" PRId64
-                        " to speed that up, or %" PRId64 " to take it back",
-                        c->words[0], earlier, before);
-    compare_fini(&k);
-    side_close(&now);
-    side_close(&then);
-    return status;
+        status = differs(&p, earlier.before, head, false, &is_new);
+    patch_clear(&p);
+    if (status || is_new)
+        return status;
+    return client_fail(c,
+                       "the last change of \"%s\" has itself undone one: name revision %" PRId64
+                       " to speed that up, or %" PRId64 " to take it back",
+                       c->words[0], earlier.before, before);
 }

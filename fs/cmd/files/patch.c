@@ -15,6 +15,7 @@
 #include "fs/cmd/base/show.h"
 #include "fs/cmd/base/terminal.h"
 #include "fs/cmd/endpoint/revision.h"
+#include "fs/cmd/files/save.h"
 #include "fs/common/hash.h"
 
 /* ---- What was touched ---- */
@@ -44,11 +45,57 @@ static void touch(struct patch *p, const char *path, bool deep)
     t->deep = t->deep || deep;
 }
 
+bool patch_skips(const struct patch *p, const struct event *e)
+{
+    return p->skips_swap_files && !*e->cause && !e->old_path && save_is_swap_file(e->path) &&
+           strcmp(e->path, p->path) != 0;
+}
+
+bool patch_leaves_out(const struct patch *p, const char *path)
+{
+    if (!p->skips_swap_files || !save_is_swap_file(path))
+        return false;
+    for (const struct touched *t = p->touched; t; t = t->hh.next)
+        if (t->deep ? path_is_within(path, t->path) : !strcmp(path, t->path))
+            return false;
+    return true;
+}
+
 void patch_touch(struct patch *p, const struct event *e)
 {
+    if (patch_skips(p, e))
+        return;
     touch(p, e->path, strcmp(e->what, "attrib") != 0);
     if (e->old_path)
         touch(p, e->old_path, true);
+}
+
+int patch_touch_between(struct patch *p, int64_t old_rev, int64_t new_rev)
+{
+    const int64_t last = old_rev < new_rev ? new_rev : old_rev;
+    int status = 0;
+
+    for (int64_t at = old_rev < new_rev ? old_rev : new_rev; !status && at < last;) {
+        struct events events = {0};
+
+        status = events_read_some(p->c, p->path, &at, last, &events);
+        for (size_t i = 0; i < events.n; i++)
+            patch_touch(p, &events.list[i]);
+        events_free(&events);
+    }
+    return status;
+}
+
+void patch_touch_parents(struct patch *p)
+{
+    touch(p, p->path, false);
+    for (const struct touched *t = p->touched; t; t = t->hh.next) { /* it meets the new ones too */
+        const char *slash = strrchr(t->path, '/');
+        char *dir = client_memory(strndup(t->path, slash ? (size_t)(slash - t->path) : 0));
+
+        touch(p, dir, false);
+        free(dir);
+    }
 }
 
 void patch_clear(struct patch *p)
@@ -74,8 +121,8 @@ static int by_path(const struct touched *a, const struct touched *b)
     return (*x == '/' ? 1 : *x * 2) - (*y == '/' ? 1 : *y * 2);
 }
 
-/* Leaves out what lies below a deep one. The caller frees them. */
-static struct revision_scope *scopes_of(struct patch *p, size_t *n)
+/* Leaves out what lies below a deep one. */
+struct revision_scope *patch_scopes(struct patch *p, size_t *n)
 {
     struct revision_scope *scopes =
         client_memory(calloc(HASH_COUNT(p->touched) + 1, sizeof *scopes));
@@ -91,7 +138,7 @@ static struct revision_scope *scopes_of(struct patch *p, size_t *n)
 int patch_open(struct patch *p, int64_t rev, struct side *out)
 {
     struct revision_query query = {.rev = rev, .detail = REVISION_HASHES};
-    struct revision_scope *scopes = scopes_of(p, &query.n_scopes);
+    struct revision_scope *scopes = patch_scopes(p, &query.n_scopes);
     int status;
 
     query.scopes = scopes;
@@ -103,7 +150,7 @@ int patch_open(struct patch *p, int64_t rev, struct side *out)
 int patch_compare(struct patch *p, struct comparison *k)
 {
     size_t n;
-    struct revision_scope *scopes = scopes_of(p, &n);
+    struct revision_scope *scopes = patch_scopes(p, &n);
     int status = 0;
 
     for (size_t i = 0; !status && i < n; i++)

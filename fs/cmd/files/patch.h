@@ -9,11 +9,22 @@
 struct patch {
     struct client *c;
     const char *path;        /* only what is within it counts */
+    bool skips_swap_files;   /* what editors do to these does not count */
     struct touched *touched; /* owned */
     size_t unread;           /* names that the user may not read; each got a warning */
 };
 
+bool patch_skips(const struct patch *p, const struct event *e);
+/* Whether it is such a swap file, and neither it nor its whole directory was touched. */
+bool patch_leaves_out(const struct patch *p, const char *path);
 void patch_touch(struct patch *p, const struct event *e);
+/* The same for all events between two revisions, in either order. 0 or an exit status. */
+int patch_touch_between(struct patch *p, int64_t old_rev, int64_t new_rev);
+/* Also touches p->path and the directories between it and what was touched, but not all that is in
+ * them. */
+void patch_touch_parents(struct patch *p);
+/* What was touched, with a directory before what is in it. The caller frees the array. */
+struct revision_scope *patch_scopes(struct patch *p, size_t *n);
 /* Opens a revision with at least what was touched. 0 or an exit status. */
 int patch_open(struct patch *p, int64_t rev, struct side *out);
 /* Appends the differences of what was touched to k->changes. 0 or an exit status. */

@@ -1,495 +1,16 @@
-/* `quorumfs publish` and `quorumfs rollback`. Both make a path of the tree a copy of a source,
- * which is a directory of this machine or an old revision:
- *
- *   1. A transaction begins. The source is compared with its view, so the commit fails if somebody
- *      else changes the path meanwhile.
- *   2. The differences are staged and committed.
- *   3. The log of that revision says which files have really changed.
- *
- * The first step compares only names. All files are sent, which is quicker than to read the old
- * ones in the transaction. -n does all but the commit, and then compares the files that both sides
- * have. rollback always does that, and does it first: leases count only where something differs. So
- * does a command without a mount, which has the hashes of the old files, and sends only what
- * differs. */
+/* `quorumfs publish` and `quorumfs rollback`: their sources, and the wait for followers. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "fs/cmd/base/path.h"
-#include "fs/cmd/base/show.h"
-#include "fs/cmd/base/terminal.h"
-#include "fs/cmd/endpoint/events.h"
 #include "fs/cmd/endpoint/open.h"
-#include "fs/cmd/endpoint/revision.h"
-#include "fs/cmd/endpoint/update.h"
-#include "fs/cmd/files/exposure.h"
+#include "fs/cmd/files/copy.h"
 #include "fs/cmd/files/last_change.h"
 #include "fs/cmd/files/owner.h"
-#include "fs/cmd/files/rollout.h"
 #include "fs/cmd/files/since.h"
-#include "fs/cmd/files/spare.h"
-#include "store/base/clock.h"
-
-struct copy {
-    struct client *c;
-    const char *path; /* in the tree */
-    struct side source;
-    int64_t source_rev; /* of a rollback; else 0 */
-    struct side now;    /* the revision txn.seen, once it is opened */
-    bool knows_same;    /* mark_same has run */
-    struct comparison k;
-    struct progress progress;
-    struct update txn;
-    int64_t max_delete;        /* -1: no limit */
-    size_t leased;             /* files that were left for their lease */
-    const struct copy *undoes; /* of --undo, the command that is taken back; else NULL */
-    struct rollout *rollout;   /* of --wait; else NULL */
-    struct patience *patience; /* the same */
-    struct trust trust;
-    struct owner owner; /* of `source` */
-    int64_t undone_by;  /* the revision of --undo; 0: there is none */
-    bool existed;       /* the path, before */
-    int64_t rev;        /* of the commit; if nothing was committed, the newest one */
-};
-
-/* ---- Comparing ---- */
-
-/* A SRC from `mktemp -d` has the mode 0700. */
-static void warn_of_closing(const struct copy *p, mode_t was, mode_t is)
-{
-    if (S_ISDIR(was) && S_ISDIR(is) && (was & ~is & (S_IXGRP | S_IXOTH)))
-        client_warn(
-            "\"%s\" gets the mode %04o of \"%s\", which shuts out users who can read it now",
-            p->path, is & 07777, p->source.said);
-}
-
-/* A file in the place of a directory would remove all that is in it. cp(1) would copy it into the
- * directory, so that is not what the user means. */
-static int check_types(struct copy *p, const struct stat *dest)
-{
-    struct side_entry e;
-    struct stat source;
-    int error = side_stat(&p->source, p->path, &e, &source);
-
-    if (error == ENOENT && p->source_rev)
-        return client_fail(p->c, "\"%s\" did not exist at %" PRId64 "%s", p->path, p->source_rev,
-                           dest ? ": rm removes it" : ": quorumfs log shows when it did");
-    if (error)
-        return compare_unreadable(&p->k, &p->source, p->path, error);
-    if (!p->source_rev && dest && *p->path && (p->k.owners || dest->st_uid == geteuid()))
-        warn_of_closing(p, dest->st_mode, source.st_mode);
-    if (p->source_rev || !dest || S_ISDIR(source.st_mode) == S_ISDIR(dest->st_mode))
-        return 0;
-    return client_fail(p->c,
-                       S_ISDIR(dest->st_mode)
-                           ? "\"%s\" is a file and \"%s\" is a directory: name the file in DEST"
-                           : "\"%s\" is a directory and \"%s\" is not: remove that first",
-                       p->c->words[0], p->c->words[1]);
-}
-
-/* The owner of DEST can change it anyway, so that user's followers decide --wait. */
-static void trust_owners(struct copy *p, const struct stat *dest)
-{
-    struct side_entry e;
-    struct stat source;
-
-    if (dest)
-        p->trust.old_owner = dest->st_uid;
-    if (p->k.owners && *p->path && !side_stat(&p->source, p->path, &e, &source))
-        p->trust.new_owner = source.st_uid == OWNER_ANY ? 0 : source.st_uid;
-}
-
-static bool is_below_root(const struct change *x, const void *data)
-{
-    (void)data;
-    return *x->path;
-}
-
-static bool differs(const struct change *x, const void *data)
-{
-    (void)data;
-    return !x->same;
-}
-
-/* An archive pays only for more than a few names. */
-static int open_now(struct copy *p)
-{
-    enum { FEW = 8 };
-    size_t n[CHANGE_KINDS] = {0};
-
-    p->now.listing = p->txn.tree.listing;
-    if (p->now.listing || p->now.root >= 0)
-        return 0;
-    if (revision_open(p->c, p->txn.seen, p->path, REVISION_DEEP, &p->now))
-        return OPTS_EXIT_FAILED;
-    for (size_t i = 0; i < p->k.changes.n; i++)
-        n[p->k.changes.list[i].kind]++;
-    if (n[CHANGE_CHANGED] > FEW)
-        revision_preload(p->c, &p->now, p->txn.seen, p->path);
-    if (p->source_rev && n[CHANGE_CHANGED] + n[CHANGE_ADDED] > FEW)
-        revision_preload(p->c, &p->source, p->source_rev, p->path);
-    return 0;
-}
-
-/* Looks closely at the names that both sides have. */
-static int mark_same(struct copy *p)
-{
-    struct comparison k = {.c = p->c,
-                           .old = &p->now,
-                           .new = &p->source,
-                           .owners = p->k.owners,
-                           .own_groups = p->source_rev != 0,
-                           .lost_xattrs = p->source_rev != 0};
-    int status = open_now(p);
-
-    p->knows_same = true;
-    for (size_t i = 0; !status && i < p->k.changes.n; i++) {
-        struct change *x = &p->k.changes.list[i];
-        const size_t before = k.changes.n;
-
-        if (x->kind != CHANGE_CHANGED)
-            continue;
-        status = compare(&k, x->path, false);
-        x->same = k.changes.n == before;
-    }
-    compare_fini(&k);
-    return status;
-}
-
-static int find_changes(struct copy *p, struct side *dest)
-{
-    struct side_entry e;
-    struct stat st;
-    int status;
-
-    p->k.old = dest;
-    p->existed = side_stat(dest, p->path, &e, &st) == 0;
-    trust_owners(p, p->existed ? &st : NULL);
-    status = check_types(p, p->existed ? &st : NULL);
-    if (!status)
-        status = compare_add_parents(&p->k, p->path);
-    if (status)
-        return status;
-    p->progress = (struct progress){.doing = "comparing", .unit = "files"};
-    progress_begin(&p->progress);
-    status = compare(&p->k, p->path, true);
-    changes_sift(&p->k.changes, is_below_root, NULL); /* the root keeps its mode and owner */
-    if (!status && (p->source_rev || update_needs_same(&p->txn, &p->k.changes)))
-        status = mark_same(p);
-    progress_end(&p->progress);
-    if (status)
-        return status;
-    return spare_changes(&p->k, p->path, p->source_rev ? &p->now : NULL,
-                         p->undoes ? &p->undoes->k.changes : NULL, &p->leased);
-}
-
-/* ---- What an archive cannot do ---- */
-
-/* The source of publish does not have the directories above DEST, so they are made as by mkdir. */
-static int make_parents(struct copy *p, size_t *n)
-{
-    for (*n = 0; !p->source_rev && *n < p->k.changes.n; ++*n) {
-        const char *dir = p->k.changes.list[*n].path;
-
-        if (path_is_within(dir, p->path))
-            break;
-        if (update_mkdir(&p->txn, dir))
-            return OPTS_EXIT_FAILED;
-    }
-    return 0;
-}
-
-/* ---- Committing ---- */
-
-static int check_exposure(struct copy *p)
-{
-    struct side before = {.root = -1, .top = ""};
-    int status = revision_open(p->c, p->txn.seen, p->path, REVISION_DEEP, &before);
-
-    if (!status)
-        status = exposure_check(&(struct exposure){.k = &p->k,
-                                                   .top = p->path,
-                                                   .is_rollback = p->source_rev != 0,
-                                                   .staged = &p->txn.tree,
-                                                   .before = &before});
-    side_close(&before);
-    return status;
-}
-
-static int stage_and_commit(struct copy *p)
-{
-    const bool dry = p->c->option[CLIENT_DRY_RUN];
-    struct comparison rest = p->k;
-    size_t parents = 0;
-    int status = make_parents(p, &parents);
-
-    rest.changes.list += parents;
-    rest.changes.n -= parents;
-    p->progress = (struct progress){
-        .doing = "sending", .unit = "files", .total = (int64_t)changes_differing(&rest.changes)};
-    progress_begin(&p->progress);
-    if (!status)
-        status = update_stage(&p->txn, &rest);
-    if (!status && p->source_rev)
-        status = update_put_back(&p->txn, &p->k, &p->now);
-    if (!status && !p->k.owners)
-        status = check_exposure(p);
-    if (!status && !dry)
-        status = update_commit(&p->txn, p->patience, &p->rev);
-    progress_end(&p->progress);
-    if (!status && dry && !p->knows_same)
-        status = mark_same(p);
-    if (!status && !dry)
-        update_drop_unchanged(&p->txn, p->rev, &p->k.changes);
-    return status;
-}
-
-/* ---- Guards against a slip ---- */
-
-/* MOUNTPOINT/. is the one way to ask for the whole tree. An unset variable, or a working directory
- * that is the root, must not lead to it. */
-static bool means_whole_tree(struct copy *p)
-{
-    const char *dest = p->c->words[1], *root = endpoint_rules(p->c)->root;
-    const char *typed = client_format(p->c, "/%s", dest), *ending;
-
-    if (!root)
-        return !strcmp(dest, "/.");
-    ending = client_format(p->c, "%s/.", strrchr(root, '/'));
-    return strlen(typed) >= strlen(ending) &&
-           !strcmp(typed + strlen(typed) - strlen(ending), ending);
-}
-
-static int ask_before_emptying(struct copy *p, size_t removed)
-{
-    printf("This keeps nothing of ");
-    show_name("", p->c->words[1], "");
-    printf(", and removes %zu name%s. ", removed, removed == 1 ? "" : "s");
-    return terminal_confirm(p->c);
-}
-
-static int check_removals(struct copy *p)
-{
-    struct client *c = p->c;
-    const char *first = NULL, *root = endpoint_rules(c)->root;
-    size_t removed = 0, kept = 0;
-
-    for (size_t i = 0; i < p->k.changes.n; i++) {
-        const struct change *x = &p->k.changes.list[i];
-
-        if (x->kind == CHANGE_REMOVED && removed++ == 0)
-            first = x->path;
-        kept += x->kind == CHANGE_CHANGED && strcmp(x->path, p->path) != 0;
-    }
-    if (removed == 0)
-        return 0;
-    /* `publish conf /mnt/q` looks like cp(1), but would remove all else from the tree. */
-    if (!*p->path && !means_whole_tree(p))
-        return client_usage(c,
-                            "this would replace the whole tree and remove \"%s\": name a "
-                            "directory in it as DEST, or write %s/. if you mean that",
-                            first, root ? root : "");
-    if (p->max_delete >= 0 && removed > (size_t)p->max_delete)
-        return client_fail(c,
-                           "nothing was changed: this would remove %zu, such as \"%s\", and "
-                           "--max-delete allows %" PRId64,
-                           removed, first, p->max_delete);
-    if (kept > 0 || p->max_delete >= 0 || c->option[CLIENT_DRY_RUN] || c->option[CLIENT_JSON] ||
-        !terminal_can_ask())
-        return 0;
-    return ask_before_emptying(p, removed);
-}
-
-static int warn_of_source(struct copy *p)
-{
-    const bool copies_owners = p->k.owners && !p->source.owner;
-    const int status = copies_owners ? open_now(p) : 0;
-
-    if (!status && copies_owners)
-        owner_warn_of_changes(&p->k, &p->now, p->path);
-    for (size_t i = 0; i < p->k.changes.n; i++) {
-        const struct change *x = &p->k.changes.list[i];
-        const char *slash = strrchr(x->path, '/');
-
-        if (x->kind == CHANGE_REMOVED || strcmp(slash ? slash + 1 : x->path, ".git") != 0)
-            continue;
-        client_warn("\"%s\" is published too, and may hold credentials; --exclude .git leaves it "
-                    "out. Once it is in the tree, also remove it with quorumfs rm -r, and "
-                    "from the history with quorumfs compact --wipe",
-                    x->path);
-        break;
-    }
-    return status;
-}
-
-/* The transaction has read the path, so the commit fails after any change that this misses. */
-static int check_undo(struct copy *p)
-{
-    if (changes_differing(&p->k.changes) == 0)
-        return client_fail(p->c, "a later revision has taken it back already");
-    return since_check(
-        &(struct since){.k = &p->k, .path = p->path, .rev = p->undoes->rev, .counts_touch = true},
-        p->txn.seen);
-}
-
-/* A file keeps its lease when it is written, so its new content expires too. */
-static void warn_of_leases(struct copy *p)
-{
-    if (p->now.listing || p->now.root >= 0 ||
-        !revision_open(p->c, p->txn.seen, p->path, REVISION_DEEP, &p->now))
-        spare_warn_of_leases(&p->k.changes, &p->now);
-    buf_clear(p->c->why); /* the commit is made */
-}
-
-static int transact(struct copy *p)
-{
-    int status = update_begin(p->c, p->path, REVISION_DEEP, &p->txn);
-
-    p->rev = p->txn.seen;
-    p->txn.from_rev = p->source_rev;
-    /* Programs such as BIND and make ignore a file whose time has gone back. */
-    p->txn.time_ns = p->source_rev ? clock_realtime_ns() : 0;
-    if (!status)
-        status = find_changes(p, &p->txn.tree);
-    if (!status && !p->source_rev)
-        status = check_removals(p);
-    if (!status && !p->source_rev)
-        status = warn_of_source(p);
-    if (!status && p->undoes)
-        status = check_undo(p);
-    if (!status && changes_differing(&p->k.changes) > 0)
-        status = stage_and_commit(p);
-    changes_sift(&p->k.changes, differs, NULL);
-    if (!status)
-        warn_of_leases(p);
-    update_end(&p->txn);
-    return status;
-}
-
-/* ---- The report ---- */
-
-static void report_json(const struct copy *p, bool commits)
-{
-    struct json_object *all = show_json_object();
-
-    show_json_number(all, "revision", p->rev);
-    if (p->source_rev)
-        show_json_number(all, "from_revision", p->source_rev);
-    show_json_number(all, "previous_revision", commits ? p->rev - 1 : p->rev);
-    show_json_set(all, "changes", changes_json(&p->k.changes));
-    show_json_number(all, "leased", (int64_t)p->leased);
-    if (p->rollout)
-        show_json_set(all, "rollout", rollout_json(p->rollout));
-    if (p->undone_by)
-        show_json_number(all, "undone_by", p->undone_by);
-    show_json(all);
-}
-
-static void report(const struct copy *p)
-{
-    const bool dry = p->c->option[CLIENT_DRY_RUN], commits = !dry && p->k.changes.n > 0;
-    size_t n[CHANGE_KINDS] = {0};
-
-    if (p->source.met_acl)
-        client_warn("the ACLs in \"%s\" are left out: the tree has only modes", p->source.said);
-    if (p->source.met_open_mode && p->k.changes.n)
-        client_warn("everybody may write files in \"%s\", but with a token they are published so "
-                    "that only their owner may",
-                    p->source.said);
-    if (p->c->option[CLIENT_JSON]) {
-        report_json(p, commits);
-        return;
-    }
-    changes_print(&p->k.changes);
-    if (p->leased)
-        client_warn("left %zu file%s with a lease alone; --leased includes such files", p->leased,
-                    p->leased == 1 ? "" : "s");
-    for (size_t i = 0; i < p->k.changes.n; i++)
-        n[p->k.changes.list[i].kind]++;
-    if (p->k.changes.n == 0)
-        printf("nothing differs at revision %" PRId64 "\n", p->rev);
-    else if (dry)
-        printf("dry run: %zu to add, %zu to change, %zu to remove\n", n[CHANGE_ADDED],
-               n[CHANGE_CHANGED], n[CHANGE_REMOVED]);
-    else
-        printf("revision %" PRId64 ": %zu added, %zu changed, %zu removed\n", p->rev,
-               n[CHANGE_ADDED], n[CHANGE_CHANGED], n[CHANGE_REMOVED]);
-    if (!commits || !p->existed || (!p->source_rev && n[CHANGE_REMOVED] == 0))
-        return;
-    printf("to undo this: %s\n", endpoint_how_to_undo(p->c, p->path, p->rev - 1));
-}
-
-/* --now needs a revision to say it in, also if an earlier command has made the change. */
-static int hurry_unchanged(struct copy *p)
-{
-    int status = update_begin(p->c, p->path, 0, &p->txn);
-
-    if (!status) /* what somebody else has changed meanwhile must not be hurried */
-        status =
-            since_check(&(struct since){.k = &p->k, .path = p->path, .rev = p->rev}, p->txn.seen);
-    if (!status)
-        status = update_touch(&p->txn);
-    if (!status)
-        status = update_commit(&p->txn, NULL, &p->rev);
-    update_end(&p->txn);
-    return status;
-}
-
-/* If nothing differs because the rollback is repeated, all is well. But REV may be the mistake
- * itself. */
-static int check_has_undone(struct copy *p)
-{
-    struct client *c = p->c;
-    int64_t before;
-    const int status = last_change_find(c, p->path, &before);
-    const char *text = client_format(
-        c, "\"%s\" has not changed since revision %" PRId64 "%s", c->words[0], p->source_rev,
-        before ? client_format(c, "; the revision before its last change is %" PRId64, before)
-               : "");
-
-    if (before >= p->source_rev)
-        return 0;
-    if (c->option[CLIENT_NOW])
-        return client_fail(c, "nothing was undone or sped up: %s", text);
-    buf_clear(c->why);
-    if (!status)
-        client_warn("%s", text);
-    return 0;
-}
-
-static int copy(struct copy *p)
-{
-    enum { TRIES = 50 };
-    int status, tries = 0;
-
-    do {
-        buf_clear(p->c->why);
-        compare_fini(&p->k);
-        p->k = (struct comparison){.c = p->c,
-                                   .new = &p->source,
-                                   .names_only = true,
-                                   .owners = endpoint_rules(p->c)->caller == 0,
-                                   .progress = &p->progress};
-        p->now = (struct side){.root = -1, .top = ""};
-        status = transact(p);
-        side_close(&p->now);
-    } while (p->txn.has_conflict && p->txn.conflicts_with_siblings && !p->existed &&
-             ++tries < TRIES);
-    if (status || p->k.changes.n > 0)
-        return status;
-    status = p->source_rev ? check_has_undone(p) : 0;
-    return !status && p->c->option[CLIENT_NOW] && !p->c->option[CLIENT_DRY_RUN] ? hurry_unchanged(p)
-                                                                                : status;
-}
-
-static void copy_fini(struct copy *p)
-{
-    compare_fini(&p->k);
-    side_close(&p->source);
-}
 
 /* ---- --wait ---- */
 
@@ -507,7 +28,8 @@ static void try_undo(struct copy *p, const char *message)
     c->n_repeated = 0; /* nothing is excluded */
     if (!endpoint_status(c, "level", &level) && level >= STORE_AUTHOR_LEVEL)
         c->option[CLIENT_MESSAGE] = message;
-    if (!revision_open(c, back.source_rev, p->path, REVISION_DEEP, &back.source) && !copy(&back))
+    if (!revision_open(c, back.source_rev, p->path, REVISION_DEEP, &back.source) &&
+        !copy_run(&back))
         p->undone_by = back.rev;
     copy_fini(&back);
 }
@@ -563,7 +85,7 @@ static int await_followers(struct copy *p, struct rollout *rollout, int64_t time
     int status;
 
     if (!json)
-        report(p);
+        copy_report(p);
     p->rollout = rollout;
     status = rollout_await(rollout, p->patience, p->rev, p->k.changes.n > 0, timeout_ns);
     if (!status)
@@ -573,7 +95,7 @@ static int await_followers(struct copy *p, struct rollout *rollout, int64_t time
     else if (status && p->patience->signal)
         buf_printf(p->c->why, ", and stays published");
     if (json)
-        report(p);
+        copy_report(p);
     else
         rollout_print(rollout);
     p->rollout = NULL;
@@ -588,9 +110,9 @@ static int copy_and_wait(struct copy *p, int64_t timeout_ns)
 
     p->patience = &patience;
     if (!status)
-        status = copy(p);
+        status = copy_run(p);
     if (!status && p->c->option[CLIENT_DRY_RUN])
-        report(p);
+        copy_report(p);
     else if (!status)
         status = await_followers(p, &rollout, timeout_ns);
     p->patience = NULL;
@@ -623,9 +145,9 @@ static int copy_and_report(struct copy *p, int64_t timeout_ns)
 
     if (p->c->option[CLIENT_WAIT])
         return copy_and_wait(p, timeout_ns);
-    status = copy(p);
+    status = copy_run(p);
     if (!status)
-        report(p);
+        copy_report(p);
     return status;
 }
 
@@ -688,6 +210,52 @@ int client_arrange_rollback(struct client *c)
     return 0;
 }
 
+static int open_source(struct copy *p)
+{
+    if (p->is_partial)
+        return patch_open(&p->touched, p->source_rev, &p->source);
+    return revision_open(p->c, p->source_rev, p->path, REVISION_DEEP, &p->source);
+}
+
+static int open_named_revision(struct copy *p)
+{
+    const int status = revision_find(p->c, p->c->words[1], false, &p->source_rev);
+
+    return status ? status : open_source(p);
+}
+
+static int open_last_change(struct copy *p)
+{
+    struct client *c = p->c;
+    struct last_change last;
+    int64_t head = 0;
+    int status = last_change_find(c, p->path, &last);
+
+    if (status)
+        return status;
+    if (!last.before)
+        return client_fail(c, "the history has no change of \"%s\" to undo%s", c->words[0],
+                           revision_is_spelled(c, c->words[0])
+                               ? "; a revision needs a path: quorumfs rollback PATH REV"
+                               : "");
+    if (last.choices)
+        return client_fail(c,
+                           "nothing was changed: it is not clear where the last change of \"%s\" "
+                           "begins, so name the revision to go back to: %s",
+                           c->words[0], last.choices);
+    p->source_rev = last.before;
+    p->touched = (struct patch){.c = c, .path = p->path, .skips_swap_files = true};
+    if (c->option[CLIENT_NOW])
+        status = last_change_check_no_undo(c, p->path, last.before);
+    if (!status)
+        status = revision_head(c, &head);
+    if (!status)
+        status = patch_touch_between(&p->touched, last.before, head);
+    patch_touch_parents(&p->touched);
+    p->is_partial = !c->option[CLIENT_NOW]; /* what others change meanwhile must not be hurried */
+    return status ? status : open_source(p);
+}
+
 int client_rollback(struct client *c)
 {
     struct copy p = {.c = c, .source = {.root = -1, .top = ""}};
@@ -697,17 +265,7 @@ int client_rollback(struct client *c)
     if (!status)
         status = take_wait_options(&p, &timeout_ns);
     if (!status)
-        status = c->words[1] ? revision_find(c, c->words[1], false, &p.source_rev)
-                             : last_change_find(c, p.path, &p.source_rev);
-    if (!status && !p.source_rev)
-        status = client_fail(c, "the history has no change of \"%s\" to undo%s", c->words[0],
-                             revision_is_spelled(c, c->words[0])
-                                 ? "; a revision needs a path: quorumfs rollback PATH REV"
-                                 : "");
-    if (!status && !c->words[1] && c->option[CLIENT_NOW])
-        status = last_change_check_no_undo(c, p.path, p.source_rev);
-    if (!status)
-        status = revision_open(c, p.source_rev, p.path, REVISION_DEEP, &p.source);
+        status = c->words[1] ? open_named_revision(&p) : open_last_change(&p);
     if (!status)
         status = copy_and_report(&p, timeout_ns);
     copy_fini(&p);

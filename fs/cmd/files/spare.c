@@ -135,3 +135,32 @@ void spare_warn_of_leases(const struct changes *changes, struct side *before)
                         x->path);
     }
 }
+
+/* Whether `dir` is the source's path, or the last names of it. */
+static bool names_source(struct client *c, const char *dir, const char *source)
+{
+    const char *whole = path_absolute(c, source), *local = path_absolute(c, dir);
+    const char *ending = path_absolute(c, client_format(c, "/%s", dir));
+
+    if (!whole || !local || !strcmp(ending, "/"))
+        return false;
+    return !strcmp(local, whole) || (strlen(ending) <= strlen(whole) &&
+                                     !strcmp(whole + strlen(whole) - strlen(ending), ending));
+}
+
+void spare_warn_of_patterns(struct client *c, const char *source)
+{
+    for (struct client_repeated *r = c->repeated; r < c->repeated + c->n_repeated; r++) {
+        if (r->option != CLIENT_EXCLUDE)
+            continue;
+        for (const char *rest = strchr(r->value, '/'); !r->is_settled && rest && rest[1];
+             rest = strchr(rest + 1, '/')) {
+            r->is_settled =
+                names_source(c, client_format(c, "%.*s", (int)(rest - r->value), r->value), source);
+            if (r->is_settled)
+                client_warn("--exclude \"%s\" leaves nothing out, because a pattern starts inside "
+                            "\"%s\": did you mean \"%s\"?",
+                            r->value, source, rest);
+        }
+    }
+}

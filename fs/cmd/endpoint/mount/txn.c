@@ -35,13 +35,13 @@ static int read_max_value(struct update *u)
                : client_fail(u->c, "cannot read the setting max-value: %s", client_strerror(errno));
 }
 
-static int begin(struct update *u, uint32_t depth)
+static int begin(struct update *u, const struct revision_scope *scopes, size_t n_scopes)
 {
     struct client *c = u->c;
     char *dir = client_format(c, "%s/txn/%s-XXXXXX", mount_control(c), c->name);
     int status, error;
 
-    (void)depth; /* the view has the whole tree */
+    (void)scopes, (void)n_scopes; /* the view has the whole tree */
     u->txn = client_memory(calloc(1, sizeof *u->txn));
     u->txn->dir = dir;
     error = mkdtemp(dir) ? 0 : errno;

@@ -23,11 +23,11 @@ static char *copy_of(const char *text)
     return client_memory(strdup(text));
 }
 
-static int begin(struct update *u, uint32_t depth)
+static int begin(struct update *u, const struct revision_scope *scopes, size_t n_scopes)
 {
     struct client *c = u->c;
-    struct revision_query query = {.scopes = &(struct revision_scope){u->path, depth},
-                                   .n_scopes = 1,
+    struct revision_query query = {.scopes = scopes,
+                                   .n_scopes = n_scopes,
                                    .detail = REVISION_HASHES,
                                    .purpose = c->option[CLIENT_DRY_RUN] ? REVISION_TO_COMPARE
                                                                         : REVISION_TO_CHANGE};

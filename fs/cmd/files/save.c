@@ -1,0 +1,113 @@
+#include "fs/cmd/files/save.h"
+
+#include <fnmatch.h>
+#include <string.h>
+
+enum { FORK_DISTANCE_MAX = 1000 }; /* of pids; a larger one means that they have wrapped around */
+
+static const char *name_of(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+
+    return slash ? slash + 1 : path;
+}
+
+bool save_is_swap_file(const char *path)
+{
+    const char *name = name_of(path);
+
+    return !fnmatch(".*.sw[a-px]", name, 0) || !fnmatch(".*.swpx", name, 0);
+}
+
+static bool is(const struct event *e, const char *what)
+{
+    return !strcmp(e->what, what);
+}
+
+/* ---- Programs of which one run is one change ---- */
+
+static bool is_by(const struct event *e, const char *command)
+{
+    return e->has_writer && e->pid > 0 && !strcmp(e->command, command);
+}
+
+/* One process of rsync removes names and looks after directories. Its child writes the files. Both
+ * have higher pids than those of an earlier run. */
+static enum save_step judge_rsync(struct save *s, const struct event *e)
+{
+    const int64_t distance = e->pid - s->last.pid;
+
+    if (e->pid == s->other_pid)
+        return SAVE_STEP;
+    if (s->other_pid)
+        return SAVE_FOREIGN;
+    if (distance == -1 || (distance > 0 && distance < FORK_DISTANCE_MAX && !s->last.old_path)) {
+        s->other_pid = e->pid;
+        return SAVE_STEP;
+    }
+    if (s->last.old_path && !e->old_path && !is(e, "put"))
+        return SAVE_UNCERTAIN;
+    return SAVE_FOREIGN;
+}
+
+/* ---- Any other program ---- */
+
+static bool is_backup_of(const char *path, const char *file)
+{
+    const size_t len = strlen(file);
+
+    return !strncmp(path, file, len) && !strcmp(path + len, "~");
+}
+
+/* After it has written a file, a program sets its attributes, and removes its backup. */
+static enum save_step judge_ending(struct save *s, const struct event *e)
+{
+    if (is(&s->last, "delete") ? !is_backup_of(s->last.path, e->path)
+                               : strcmp(e->path, s->last.path) != 0)
+        return SAVE_BEFORE;
+    if (is(e, "attrib"))
+        return SAVE_PENDING;
+    if (!is(e, "put") && !e->old_path)
+        return SAVE_BEFORE;
+    s->file = e->path;
+    s->temporary = e->old_path;
+    s->has_content = true;
+    return SAVE_STEP;
+}
+
+/* Before that, it fills the temporary file, and makes the backup. */
+static enum save_step judge_beginning(const struct save *s, const struct event *e)
+{
+    const bool is_temporary = s->temporary && !strcmp(e->path, s->temporary);
+
+    if (e->old_path)
+        return is_temporary || strcmp(e->old_path, s->file) != 0 ? SAVE_BEFORE : SAVE_STEP;
+    if (!strcmp(name_of(e->path), "4913")) /* vim tries whether it may create a file */
+        return SAVE_STEP;
+    if (is(e, "delete"))
+        return SAVE_BEFORE;
+    return is_temporary || is_backup_of(e->path, s->file) ? SAVE_STEP : SAVE_BEFORE;
+}
+
+bool save_begin(struct save *s, const struct event *last)
+{
+    *s = (struct save){.last = *last};
+    (void)judge_ending(s, last);
+    return !*last->cause;
+}
+
+/* The log hides the writers of files that this user may not read. Only the names count then. */
+enum save_step save_judge(struct save *s, const struct event *e)
+{
+    const struct event *last = &s->last;
+    const bool knows_writers = e->has_writer && last->has_writer;
+
+    if (*e->cause || (knows_writers && (e->member != last->member || e->uid != last->uid)))
+        return SAVE_FOREIGN;
+    if (knows_writers && e->pid != last->pid)
+        return is_by(last, "rsync") && is_by(e, "rsync") ? judge_rsync(s, e) : SAVE_FOREIGN;
+    if (knows_writers && (is_by(last, "sed") || is_by(last, "install") ||
+                          is_by(last, "rsync"))) /* a shell may have become that program by exec */
+        return is_by(e, last->command) ? SAVE_STEP : SAVE_BEFORE;
+    return s->has_content ? judge_beginning(s, e) : judge_ending(s, e);
+}

@@ -1,0 +1,37 @@
+/* What a person sees as one save is several revisions. vim renames the file away and writes a new
+ * one, sed -i and rsync rename a temporary file, and install removes the file first. The states in
+ * between must not come back by a rollback.
+ *
+ * These functions tell the steps of a save by the log alone. They get the revisions newest first,
+ * each by its last event. Two writes of one file are always two saves, unless a program has made
+ * them that does only one job. */
+#ifndef QFS_FS_CMD_FILES_SAVE_H
+#define QFS_FS_CMD_FILES_SAVE_H
+
+#include "fs/cmd/endpoint/events.h"
+
+struct save {              /* it borrows the strings of its events */
+    struct event last;     /* its newest step */
+    const char *file;      /* that is saved */
+    const char *temporary; /* that was renamed to it; NULL: none */
+    bool has_content;      /* the step that gave `file` its content has been found */
+    int64_t other_pid;     /* the second process of rsync; 0: none has been found */
+};
+
+enum save_step {
+    SAVE_STEP,      /* the revision belongs to the save */
+    SAVE_PENDING,   /* it does if an earlier one does */
+    SAVE_UNCERTAIN, /* the same, but otherwise it cannot be told */
+    SAVE_FOREIGN,   /* another process has made it */
+    SAVE_BEFORE,    /* the save has begun after it */
+};
+
+/* False: this revision is complete in itself, as a transaction is. */
+bool save_begin(struct save *s, const struct event *last);
+enum save_step save_judge(struct save *s, const struct event *earlier);
+
+/* Whether the name is that of an editor's swap file, which comes and goes even if nothing is saved.
+ */
+bool save_is_swap_file(const char *path);
+
+#endif
