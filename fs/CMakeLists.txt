@@ -42,6 +42,7 @@ add_library(qfs_fs STATIC
     cmd/endpoint/mount/preload.c
     cmd/endpoint/mount/put.c
     cmd/endpoint/mount/put_back.c
+    cmd/endpoint/mount/route.c
     cmd/endpoint/mount/stage.c
     cmd/endpoint/mount/txn.c
     cmd/endpoint/open.c
@@ -51,10 +52,12 @@ add_library(qfs_fs STATIC
     cmd/endpoint/request/listed.c
     cmd/endpoint/request/request.c
     cmd/endpoint/request/socket.c
+    cmd/endpoint/request/states.c
     cmd/endpoint/request/token.c
     cmd/endpoint/request/token_conn.c
     cmd/endpoint/revision.c
     cmd/endpoint/side.c
+    cmd/endpoint/subscription.c
     cmd/endpoint/update.c
     cmd/files/copy.c
     cmd/files/diff.c

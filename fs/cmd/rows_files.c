@@ -22,6 +22,9 @@
 #define IF_REVISION_OPTION \
     CLIENT_IF_REVISION, 0, "if-revision", "N", \
         "only if revision N has changed it last, as get --json shows; 0: only if it is absent"
+#define REQUIRE_MAJORITY_OPTION \
+    CLIENT_REQUIRE_MAJORITY, 0, "require-majority", NULL, \
+        "ends with status 6 when no majority of the members answers; default: says so, and waits"
 #define KEY_FLAGS (COMMAND_USES_MOUNT | COMMAND_TAKES_TOKEN | COMMAND_TELLS_OUTAGE)
 #define KEY_NOTE \
     "Exit status 3: the token is not known; 4: PATH is missing; 5: the condition has failed; 6: " \
@@ -95,10 +98,11 @@ const struct command rows_files[] = {
      .flags = KEY_FLAGS,
      .max_words = 1,
      .needed = {"PATH"},
-     .usage = "PATH [--since REV] [--json]",
+     .usage = "PATH [--since REV] [--require-majority] [--json]",
      .summary = "Prints each change at or below a path, as it happens.",
      .text = "It runs until it is stopped.\n",
      .options = {{CLIENT_SINCE, 0, "since", "REV", "begins with what came after REV"},
+                 {REQUIRE_MAJORITY_OPTION},
                  {CLIENT_JSON, 0, "json", NULL, "prints a line of JSON for each change"}},
      .notes = KEY_NOTE REV_NOTE PATH_NOTE,
      .example = "quorumfs watch conf"},

@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # The same commands on a mount, beside `serve`, and with a token. All three have to print the same.
 # The last two run as an unknown user without a mount or /dev/fuse.
-# shellcheck disable=SC2016,SC2153,SC2154
+# shellcheck disable=SC2016,SC2030,SC2031,SC2153,SC2154
 load ../lib/harness
 load ../lib/cluster
 load ../lib/commands
@@ -32,6 +32,14 @@ revision() { q ls --json | json 'j["revision"]'; }
 
 # A token may not list leases, so its member is asked.
 lease_count() { way=${way/token/mount} && q control leases | wc -l; }
+
+# start FILE ARGUMENT...: q in the background, with its output in FILE. $job is its process.
+start() {
+    : >"$1"
+    # shellcheck disable=SC2317
+    (within() { exec "${@:2}"; } && q "${@:2}") &>>"$1" 3>&- &
+    job=$! jobs+=("$!")
+}
 
 by_each_way() {
     local way
@@ -92,17 +100,15 @@ history() {
 @test "publish, diff, log, rollback and rollout" { by_each_way history; }
 
 leases() {
-    local watcher first
+    local first
     first=$(revision)
     q put app/stays 1 --ttl 1h
     q put app/stays 2
     q put app/goes 1 --ttl 1h
     q put app/goes 2 --ttl 3s
-    # shellcheck disable=SC2317
-    (within() { exec "${@:2}"; } && q watch app/goes --since "$first") >watched 3>&- &
-    watcher=$! jobs+=("$!")
+    start watched watch app/goes --since "$first"
     wait_until 60 grep -q delete watched
-    kill "$watcher"
+    kill "$job"
     same events "$(cut -d' ' -f2- watched | xargs)" 'put app/goes put app/goes delete app/goes'
     same left "$(q ls app) $(lease_count)" 'app/stays 0'
     q backup "$way.db" >/dev/null && quorumfs check "$way.db" >/dev/null
@@ -225,3 +231,36 @@ patterns() {
 }
 
 @test "publish warns of an --exclude that begins with the path of the source" { by_each_way patterns; }
+
+closed_pipe() {
+    local first
+    first=$(revision)
+    q put app/k 1
+    q watch app --since "$first" | grep -m1 -o 'put app/k'
+    [[ ${PIPESTATUS[0]} == @(1|141) ]] # 1 if SIGPIPE is ignored
+}
+
+@test "watch ends when its pipe is closed" { by_each_way closed_pipe; }
+
+@test "watch follows a switched link on a mount, and refuses it elsewhere" {
+    local way first app=$M1/app
+    mkdir -p "$app"/v{1,2,3} && ln -s v1 "$app/current"
+    first=$(<"$M1/.quorum/revision")
+    way=mount start live watch app/current/c --since "$first"
+    echo 1 | tee "$app"/v{1,2}/c
+    wait_until 60 grep v1/c live
+    ln -s "$app/v2" "$app/next" && mv -T "$app/next" "$app/current"
+    echo 2 | tee "$app"/v{1,2}/c
+    rm "$app/current"
+    wait_until 60 eval '[ "$(wc -l <live)" = 5 ]'
+    ln -s v3 "$app/current"
+    echo 3 | tee "$app"/v{1,2,3}/c
+    way=mount start replayed watch app/current/c --since "$first"
+    for file in live replayed; do
+        wait_until 60 grep v3/c $file
+        same $file "$(cut -d' ' -f2- $file | sed 's,app/,,g' | paste -sd,)" \
+            'put v1/c,delete current,rename next -> current,put v2/c,delete current,symlink current,put v3/c'
+    done
+    way=socket q publish "$(cp -a "$app" . && echo app)" app
+    for way in socket token; do ends_with 1 '"app/current" is a symbolic link' q watch app/current/c; done
+}

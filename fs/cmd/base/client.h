@@ -95,6 +95,7 @@ enum client_option {
     CLIENT_NO_PAGER,
     CLIENT_WIPE,
     CLIENT_FORCE,
+    CLIENT_REQUIRE_MAJORITY,
     CLIENT_OPTIONS
 };
 

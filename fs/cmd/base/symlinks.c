@@ -9,31 +9,61 @@
 
 #include "fs/cmd/base/path.h"
 
-const char *symlinks_follow(struct client *c, const char *absolute,
-                            void (*each)(struct client *c, const char *link, void *data),
-                            void *data)
+const char *symlinks_read(struct client *c, const char *path)
+{
+    char target[PATH_MAX];
+    const ssize_t len = readlink(path, target, sizeof target);
+
+    return len < 0 ? NULL : client_format(c, "%.*s", (int)len, target);
+}
+
+const char *symlinks_follow_by(struct client *c, const char *absolute, symlinks_read_cb read_link,
+                               void *data)
 {
     char *rest = client_format(c, "%s", absolute), *done = client_format(c, "%s", "");
-    char target[PATH_MAX];
     int n_links = 0;
 
     for (const char *name; n_links < SYMLINKS_MAX && (name = strsep(&rest, "/"));) {
         char *next = client_format(c, "%s/%s", done, name);
-        const ssize_t len = readlink(next, target, sizeof target);
+        const char *target;
 
         if (!strcmp(name, "..") && *done)
             *strrchr(done, '/') = 0;
-        else if (len <= 0 && *name && strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
-            done = next;
-        if (len <= 0)
+        if (!*name || !strcmp(name, ".") || !strcmp(name, ".."))
             continue;
+        target = read_link(c, next, data);
+        if (!target) {
+            done = next;
+            continue;
+        }
         n_links++;
-        each(c, next, data);
-        rest = client_format(c, "%.*s/%s", (int)len, target, rest ? rest : "");
+        rest = client_format(c, "%s/%s", target, rest ? rest : "");
         if (*target == '/')
             *done = 0;
     }
     return done;
+}
+
+struct visit {
+    void (*each)(struct client *c, const char *link, void *data);
+    void *data;
+};
+
+static const char *read_and_visit(struct client *c, const char *path, void *data)
+{
+    const struct visit *v = data;
+    const char *target = symlinks_read(c, path);
+
+    if (target)
+        v->each(c, path, v->data);
+    return target;
+}
+
+const char *symlinks_follow(struct client *c, const char *absolute,
+                            void (*each)(struct client *c, const char *link, void *data),
+                            void *data)
+{
+    return symlinks_follow_by(c, absolute, read_and_visit, &(struct visit){each, data});
 }
 
 struct trust_check {

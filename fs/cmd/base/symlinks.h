@@ -12,6 +12,13 @@ const char *symlinks_follow(struct client *c, const char *absolute,
                             void (*each)(struct client *c, const char *link, void *data),
                             void *data);
 
+/* The same with a function in the place of readlink(2). It returns NULL for what is no link. */
+typedef const char *(*symlinks_read_cb)(struct client *c, const char *path, void *data);
+const char *symlinks_follow_by(struct client *c, const char *absolute, symlinks_read_cb read_link,
+                               void *data);
+/* The target of a link. NULL: errno says why there is none. */
+const char *symlinks_read(struct client *c, const char *path);
+
 /* As path_resolve, for a directory that is to be written. Each link on the way has to belong to
  * root, to this user, or to the owner of that directory. 0 or an exit status. */
 int symlinks_resolve_trusted(struct client *c, const char *absolute, const char **out);

@@ -5,6 +5,7 @@
 
 #include "fs/cmd/endpoint/endpoint.h"
 #include "fs/cmd/endpoint/revision.h"
+#include "fs/cmd/endpoint/subscription.h"
 #include "fs/cmd/endpoint/update.h"
 
 struct endpoint_ops {
@@ -26,6 +27,11 @@ struct endpoint_ops {
     /* Returns a descriptor, or -1 with errno. NULL: there are no streams. */
     int (*open_stream)(struct client *c, const char *path, int64_t after);
 
+    /* These two are NULL if no links are followed. The first gives the absolute path that was meant
+     * by `typed`, with its links. The second returns EXDEV if that leads out of the tree. */
+    const char *(*local_path)(struct client *c, const char *typed);
+    int (*find_route)(struct client *c, const char *local, int64_t rev, struct route *out);
+
     const struct update_ops *update;
     const char *how_to_restart;
 };
@@ -44,6 +50,15 @@ struct update_ops {
     void (*drop_unchanged)(struct update *u, int64_t rev, struct changes *changes);
 };
 
+/* For an endpoint that may hide the log of a path. They return 0 or an exit status. */
+struct states_ops {
+    int (*check_log)(struct client *c, const char *path, const char *typed);
+    int (*open)(struct subscription *s, const char *typed);
+    int (*next)(struct subscription *s, struct events *out);
+    struct part_listing *(*listing)(struct states *states);
+    void (*close)(struct states *states);
+};
+
 struct exchange;
 struct token_conn;
 
@@ -52,9 +67,10 @@ struct endpoint {
     struct endpoint_rules rules;
     char *name, *control; /* owned; on a mount they are the paths of the root and of .quorum */
 
-    /* Only request/ sets these. The last three may be NULL. */
+    /* Only request/ sets these. All but the first may be NULL. */
     int (*carry)(struct client *c, struct exchange *x);
     int (*download)(struct client *c, const char *file, int to);
+    const struct states_ops *states;
     void (*close)(struct token_conn *token);
     struct token_conn *token;
 };

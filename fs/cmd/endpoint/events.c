@@ -1,9 +1,7 @@
 #include "fs/cmd/endpoint/events.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -59,6 +57,12 @@ static bool parse(const char *line, struct event *e)
     return true;
 }
 
+void events_add(struct events *all, const struct event *e)
+{
+    client_memory(ARRAY_RESERVE(all->list, all->cap, all->n + 1) ? NULL : all);
+    all->list[all->n++] = *e;
+}
+
 static bool concerns(const struct event *e, const char *path)
 {
     return path_is_within(e->path, path) ||
@@ -76,12 +80,10 @@ static int64_t take_lines(char *text, const char *path, struct events *out)
         if (!strncmp(line, "end\t", 4))
             return strtoll(line + 4, NULL, 10);
         understood = parse(line, &e);
-        if (understood && concerns(&e, path)) {
-            client_memory(ARRAY_RESERVE(out->list, out->cap, out->n + 1) ? NULL : out);
-            out->list[out->n++] = e;
-        } else {
+        if (understood && concerns(&e, path))
+            events_add(out, &e);
+        else
             free(e.line);
-        }
         if (!understood)
             break;
     }
@@ -126,78 +128,6 @@ int events_open_stream(struct client *c, const char *path, int64_t after, int *s
         return 0;
     *stream = endpoint_ops(c)->open_stream(c, path, after);
     return *stream < 0 ? explain(c, after, errno) : 0;
-}
-
-/* Without a mount there is no stream, so it asks again and again, also through an outage. */
-static int poll_head(struct client *c, int64_t *rev)
-{
-    enum { POLL_MS = 100, OUTAGE_MS = 1000 };
-    const int64_t before = *rev;
-    const size_t mark = client_mark(c);
-
-    for (bool was_out = false; *rev == before; was_out = c->outage) {
-        int status;
-
-        (void)poll(NULL, 0, was_out ? OUTAGE_MS : POLL_MS);
-        status = revision_head(c, rev);
-        if (status && c->outage != CLIENT_EXIT_UNREACHABLE)
-            return status;
-        if (status && !was_out)
-            client_warn("waiting for the cluster: %s", buf_cstr(c->why));
-        buf_clear(c->why);
-        client_release(c, mark);
-    }
-    return 0;
-}
-
-/* The cluster may have been restored meanwhile. What has gone back by that makes no event, so the
- * revision that was seen last has to exist still. */
-static int await_by_polling(struct client *c, int64_t *rev)
-{
-    const size_t mark = client_mark(c);
-    int64_t seen = *rev;
-    int status = poll_head(c, rev);
-
-    if (!status && *rev != seen + 1)
-        status = revision_find(c, client_format(c, "%" PRId64, seen), false, &seen);
-    if (!status)
-        client_release(c, mark);
-    return status;
-}
-
-/* The revision of the first line of a stream's text; 0: the text begins within a line. */
-static int64_t first_revision(const char *lines)
-{
-    char *end;
-    const int64_t rev = strtoll(lines, &end, 10);
-
-    return *end == '\t' ? rev : 0;
-}
-
-/* The lines of the stream lack the time and the writer, so they only say where to read the log. */
-int events_await(struct client *c, const char *path, int *stream, int64_t *after, int64_t *rev)
-{
-    char lines[64 << 10] = "";
-    const ssize_t n = *stream < 0 ? 0 : read(*stream, lines, sizeof lines - 1);
-    const int64_t first = first_revision(lines);
-    const size_t mark = client_mark(c);
-    int status = 0;
-
-    if (*stream < 0)
-        return await_by_polling(c, rev);
-    if (n < 0 && endpoint_has_restarted(errno)) {
-        close(*stream);
-        status = events_open_stream(c, path, *rev, stream);
-    } else if (n <= 0) {
-        c->outage = CLIENT_EXIT_UNREACHABLE;
-        return client_fail(c, "cannot follow any more: %s", client_strerror(n ? errno : ENOTCONN));
-    }
-    if (!status)
-        status = endpoint_status(c, "revision", rev);
-    if (first > *after && first <= *rev)
-        *after = first - 1;
-    client_release(c, mark);
-    return status;
 }
 
 size_t events_end_of_revision(const struct events *e, size_t first)

@@ -28,11 +28,9 @@ struct events {
  * `last`. Returns 0 or an exit status. */
 int events_read_some(struct client *c, const char *path, int64_t *after, int64_t last,
                      struct events *out);
-/* Opens the stream of what happens behind a revision, for events_await. */
+/* Opens the stream of what happens behind a revision. It is -1 if the endpoint has none. */
 int events_open_stream(struct client *c, const char *path, int64_t after, int *stream);
-/* Waits until something has happened behind *after. `rev` gets a revision that is not before it.
- * *after may move on over revisions without events, which need not be in the history any more. */
-int events_await(struct client *c, const char *path, int *stream, int64_t *after, int64_t *rev);
+void events_add(struct events *all, const struct event *e); /* it takes e->line over */
 /* The index behind the last event of the revision that begins at `first`. */
 size_t events_end_of_revision(const struct events *e, size_t first);
 size_t events_start_of_revision(const struct events *e, size_t end); /* the other way round */

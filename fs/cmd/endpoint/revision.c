@@ -315,3 +315,17 @@ int revision_knows_path(struct client *c, const char *path, int64_t rev)
     return error ? client_fail(c, "cannot look at \"%s\": %s", path, client_strerror(error))
                  : status;
 }
+
+int revision_refuse_links(struct client *c, struct side *tree, const char *path)
+{
+    struct side_entry entry;
+    struct stat st;
+
+    for (const char *slash = strchr(path, '/'); slash; slash = strchr(slash + 1, '/')) {
+        const char *above = client_format(c, "%.*s", (int)(slash - path), path);
+
+        if (!side_stat(tree, above, &entry, &st) && S_ISLNK(st.st_mode))
+            return client_fail(c, "\"%s\" is a symbolic link, which only a mount follows", above);
+    }
+    return 0;
+}

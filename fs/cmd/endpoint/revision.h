@@ -45,6 +45,8 @@ int revision_open(struct client *c, int64_t rev, const char *path, uint32_t dept
                   struct side *out);
 /* Says that most of `path` will be read from that open revision, which may make that quicker. */
 void revision_preload(struct client *c, struct side *s, int64_t rev, const char *path);
+/* Fails if a directory above the path is a symbolic link in that open revision. */
+int revision_refuse_links(struct client *c, struct side *tree, const char *path);
 /* For a path of which the log has nothing to show: fails unless it exists at that revision. It
  * may be mistyped, and "no changes" would mislead. */
 int revision_knows_path(struct client *c, const char *path, int64_t rev);

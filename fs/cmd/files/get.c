@@ -31,13 +31,8 @@ static int explain_missing(struct reading *r)
 {
     const char *path = r->scope.path;
 
-    for (const char *slash = strchr(path, '/'); slash; slash = strchr(slash + 1, '/')) {
-        const char *above = client_format(r->c, "%.*s", (int)(slash - path), path);
-
-        if (!side_stat(&r->tree, above, &r->entry, &r->st) && S_ISLNK(r->st.st_mode))
-            return client_fail(r->c, "\"%s\" is a symbolic link, which only a mount follows",
-                               above);
-    }
+    if (revision_refuse_links(r->c, &r->tree, path))
+        return OPTS_EXIT_FAILED;
     client_explain(r->c, "there is no \"%s\" at revision %" PRId64, path, r->query.rev);
     return CLIENT_EXIT_MISSING;
 }

@@ -12,6 +12,7 @@
 #include "fs/cmd/base/terminal.h"
 #include "fs/cmd/endpoint/open.h"
 #include "fs/cmd/endpoint/revision.h"
+#include "fs/cmd/endpoint/subscription.h"
 #include "fs/cmd/files/patch.h"
 
 enum {
@@ -324,38 +325,42 @@ static int go_back(struct log *l, int64_t last)
 
 /* ---- Forwards ---- */
 
-static int go_on(struct log *l, int64_t *at, int64_t last)
+static int go_on(struct log *l, struct subscription *s)
 {
     int status = 0;
 
-    while (!status && *at < last) {
+    while (!status) {
         struct events events = {0};
 
-        status = events_read_some(l->c, l->patch.path, at, last, &events);
+        status = subscription_next(s, &events);
         for (size_t first = 0, end; !status && first < events.n; first = end) {
             end = events_end_of_revision(&events, first);
             status = print_revision(l, &events.list[first], end - first);
         }
         events_free(&events);
+        if (fflush(stdout))
+            status = OPTS_EXIT_FAILED;
     }
-    return status ? status : fflush(stdout) ? OPTS_EXIT_FAILED : 0;
+    return status;
 }
 
 static int follow(struct log *l, int64_t head)
 {
     struct client *c = l->c;
     int64_t at;
-    int stream = -1, status;
+    struct subscription s;
+    int status;
 
     l->counts = true;
     status = l->left == INT64_MAX ? 0 : go_back(l, head);
     at = l->left == 0 ? l->oldest - 1 : l->since;
+    if (status)
+        return status;
+    status = subscription_open_log(c, l->patch.path, at, head, &s);
+    s.ends_with_output = true;
     if (!status)
-        status = events_open_stream(c, l->patch.path, head, &stream);
-    while (!status && !(status = go_on(l, &at, head)))
-        status = events_await(c, l->patch.path, &stream, &at, &head);
-    if (stream >= 0)
-        close(stream);
+        status = go_on(l, &s);
+    subscription_close(&s);
     return status;
 }
 

@@ -11,6 +11,7 @@
 #include "fs/cmd/base/path.h"
 #include "fs/cmd/endpoint/mount/control.h"
 #include "fs/cmd/endpoint/mount/preload.h"
+#include "fs/cmd/endpoint/mount/route.h"
 #include "fs/cmd/endpoint/mount/txn.h"
 
 /* ---- Control files ---- */
@@ -141,6 +142,8 @@ void mount_open_root(struct client *c, const char *root)
         .preload = preload,
         .read_log = read_log,
         .open_stream = open_stream,
+        .local_path = route_local_path,
+        .find_route = route_find,
         .update = &mount_update_ops,
         .how_to_restart = "unmount it and mount it again",
     };

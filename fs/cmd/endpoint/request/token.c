@@ -10,6 +10,7 @@
 #include "fs/cmd/endpoint/endpoint_internal.h"
 #include "fs/cmd/endpoint/request/exchange.h"
 #include "fs/cmd/endpoint/request/request.h"
+#include "fs/cmd/endpoint/request/states.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
@@ -96,6 +97,7 @@ void token_open_with(struct client *c, struct token_conn *conn)
     e->rules = (struct endpoint_rules){.limits_writers = true, .is_confined = true};
     e->carry = ask_members;
     e->download = exchange_download;
+    e->states = &token_states_ops;
     e->token = conn;
 }
 

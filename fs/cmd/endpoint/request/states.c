@@ -1,0 +1,140 @@
+#include "fs/cmd/endpoint/request/states.h"
+
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "fs/cmd/endpoint/request/listed.h"
+#include "store/base/units.h"
+#include "fs/cmd/endpoint/request/token_conn.h"
+
+struct states {
+    struct part_listing before, now;
+};
+
+/* The log leaves out what a token may only read. So it serves only if --history covers all of the
+ * path. */
+static int check_log(struct client *c, const char *path, const char *typed)
+{
+    struct revision_query query = {
+        .scopes = &(struct revision_scope){path, 0}, .n_scopes = 1, .purpose = REVISION_TO_COMPARE};
+    struct side tree = {.root = -1, .top = ""};
+    const int error = listed_open(c, &query, &tree);
+
+    side_close(&tree);
+    if (!error)
+        return 0;
+    return client_fail(c, "cannot watch \"%s\": %s", typed,
+                       c->reason ? c->reason : client_strerror(error));
+}
+
+static void add_event(struct events *out, int64_t rev, const char *what, const char *path)
+{
+    char *copy = client_memory(strdup(path));
+
+    events_add(out, &(struct event){.line = copy, .rev = rev, .what = what, .path = copy});
+}
+
+static const char *word_for(const struct part_entry *was, const struct part_entry *is)
+{
+    if (was && (was->mode & S_IFMT) == (is->mode & S_IFMT) && was->hash == is->hash)
+        return "attrib";
+    if (S_ISDIR(is->mode))
+        return "mkdir";
+    return S_ISLNK(is->mode) ? "symlink" : "put";
+}
+
+static void add_differences(struct events *out, const struct part_listing *before,
+                            const struct part_listing *now, int64_t rev)
+{
+    for (size_t i = before->n; i-- > 0;) {
+        const struct part_entry *e = &before->list[i];
+
+        if (!e->is_way && !part_listing_find(now, e->path))
+            add_event(out, rev, S_ISDIR(e->mode) ? "rmdir" : "delete", e->path);
+    }
+    for (size_t i = 0; i < now->n; i++) {
+        const struct part_entry *e = &now->list[i], *was = part_listing_find(before, e->path);
+
+        if (!e->is_way && (!was || part_entries_differ(was, e)))
+            add_event(out, rev, word_for(was, e), e->path);
+    }
+}
+
+static void ignore_path(void *data, const char *path)
+{
+    (void)data, (void)path;
+}
+
+static int await_state(struct token_conn *conn, struct part_listing *now, struct part_news *news)
+{
+    enum { WAIT_MS = 1000 };
+    struct buf why = {0};
+    int status = conn->caller ? 0 : token_conn_read(conn), err;
+
+    if (!status && !conn->caller)
+        status = token_conn_connect(conn);
+    if (status)
+        return status;
+    err = part_ask(conn->caller, WAIT_MS, now, ignore_path, NULL, news, &why);
+    return err ? token_conn_fail(conn, err, &why) : 0;
+}
+
+/* `out` is NULL for the first state. The end of one connection is no outage, since another member
+ * may answer. */
+static int next(struct subscription *s, struct events *out)
+{
+    struct token_conn *conn = s->c->endpoint->token;
+    struct states *states = s->states;
+    struct part_news news = {0};
+    int status;
+
+    if (out && conn->failures)
+        (void)poll(NULL, 0, (int)(token_conn_pause_ns(conn) / MS));
+    status = await_state(conn, &states->now, &news);
+    s->c->outage = status && !token_conn_is_refused(conn) ? CLIENT_EXIT_UNREACHABLE : 0;
+    if (out && s->c->outage && conn->failures == 1 && status == OPTS_EXIT_FAILED)
+        return 0;
+    if (status)
+        return status;
+    conn->failures = 0;
+    if (!news.rev)
+        return 0;
+    if (out)
+        add_differences(out, &states->before, &states->now, news.rev);
+    s->at = news.rev;
+    part_listing_fini(&states->before);
+    for (size_t i = 0; i < states->now.n; i++)
+        client_memory(part_listing_add(&states->before, &states->now.list[i]));
+    return 0;
+}
+
+static int open_states(struct subscription *s, const char *typed)
+{
+    struct token_conn *conn = s->c->endpoint->token;
+    int status = 0;
+
+    part_close(conn->caller);
+    conn->caller = NULL;
+    conn->follows = client_format(s->c, "%s", subscription_path(s));
+    conn->typed = typed;
+    s->states = client_memory(calloc(1, sizeof *s->states));
+    for (s->at = 0; !status && !s->at;)
+        status = next(s, NULL);
+    return status;
+}
+
+static struct part_listing *listing(struct states *states)
+{
+    return &states->now;
+}
+
+static void close_states(struct states *states)
+{
+    part_listing_fini(&states->before);
+    part_listing_fini(&states->now);
+    free(states);
+}
+
+const struct states_ops token_states_ops = {check_log, open_states, next, listing, close_states};
