@@ -248,18 +248,20 @@ const struct command rows_files[] = {
      .max_words = 1,
      .needed = {"NAME"},
      .completes = "LOCK",
-     .usage = "NAME [--limit N] [--value TEXT] [--timeout TIME] -- COMMAND...",
+     .usage = "NAME [--limit N] [--value TEXT] [--timeout TIME] [--grace TIME] -- COMMAND...",
      .summary = "Runs a command while it holds a lock of the whole cluster.",
      .text = "COMMAND finds the fencing token in QUORUMFS_TOKEN.\n"
              "The exit status is that of COMMAND.\n"
              "The lock is held until all that COMMAND has started has ended.\n"
              "If the lock is lost, COMMAND is stopped, and the exit status is 1.\n",
-     .options =
-         {{CLIENT_LIMIT, 0, "limit", "N",
-           "lets N commands run at once; all of them give the same N"},
-          {CLIENT_VALUE, 0, "value", "TEXT", "is what others read in .quorum/locks/NAME meanwhile"},
-          {CLIENT_TIMEOUT, 0, "timeout", "TIME",
-           "gives up waiting after that time, with exit status 75; 0 does not wait"}},
+     .options = {{CLIENT_LIMIT, 0, "limit", "N",
+                  "lets N commands run at once; all of them give the same N"},
+                 {CLIENT_VALUE, 0, "value", "TEXT",
+                  "is what others read in .quorum/locks/NAME meanwhile"},
+                 {CLIENT_TIMEOUT, 0, "timeout",
+                  "TIME", "gives up waiting after that time, with exit status 75; 0 does not wait"},
+                 {CLIENT_GRACE, 0, "grace",
+                  "TIME", "between SIGTERM and SIGKILL if the lock is lost; default 1s"}},
      .example = "quorumfs lock deploy --timeout 1m -- ./deploy.sh"},
 
     {.name = "announce",

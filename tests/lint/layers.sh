@@ -75,7 +75,8 @@ forbid_text() {
 }
 
 # A process that waits for our answer may be locked against readers: fs/mount/host/README.md, "Looking at callers".
-forbid_text '"/proc/["%]' 'fs/mount/host/proc[a-z_]*\.c' 'other processes are read by proc*.c only'
+# child.c is no part of the daemon, and lists only the descendants of its own COMMAND.
+forbid_text '"/proc/["%]' 'fs/mount/host/proc[a-z_]*\.c|fs/cmd/base/child\.c' 'other processes are read by proc*.c only'
 forbid_text 'include "fs/mount/host/proc_table\.h"' 'fs/mount/wait/look\.[ch]|fs/mount/host/proc_table\.c' 'what may wait for a process is for look.c only'
 forbid_text '\b(process_vm_readv|pidfd_getfd|kcmp|SYS_kcmp|ptrace)\(' '-' 'this waits for a process in execve'
 forbid_text '\bpthread_cond_timedwait\(' '-' 'by default this waits for the wall clock, which can be set back: use cond_wait_until'

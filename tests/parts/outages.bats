@@ -23,7 +23,7 @@ exits_with() {
     local status=0
     wait_until 120 has_ended "${pid[$1]}"
     wait "${pid[$1]}" || status=$?
-    same "status after '$(<"$1")'" "$status" "$2"
+    same "status after '$(<"$S/$1")'" "$status" "$2"
 }
 
 @test "watch says when the majority is gone, or ends then" {
@@ -46,4 +46,31 @@ exits_with() {
     wait_until 120 write_on 2 "$T/later" 1
     wait_until 60 grep "put $T/later" patient
     grep 'answers again' patient
+}
+
+is_queued() { quorumfs status "$M2" --locks | grep "pid ${pid[$1]},"; }
+
+@test "a waiter of lock outlives restarts of its daemon" {
+    local how
+    start holder lock --mount "$M2" "$T" -- sh -c 'touch begun; until [ -e end ]; do sleep 0.1; done'
+    wait_until 60 test -e begun
+    for how in HUP KILL unmounted; do
+        start $how lock --mount "$M1" "$T" -- test -e end
+        wait_until 60 is_queued $how
+        if [ $how = unmounted ]; then member_end 1 && members_start 1; else on 1 restart $how; fi
+    done
+    touch "$S/end"
+    for how in HUP KILL unmounted; do exits_with $how 0; done
+}
+
+@test "after a lost lock, a script's server ends and its trap has time to clean up" {
+    cat >failover <<'END'
+trap '(sh -c "sleep 1.5; touch cleaned" &)' TERM # it outlasts the default, as an orphan
+sh -c 'touch begun; exec sleep 600'
+END
+    start holder lock --mount "$M1" "$T" --grace 10m -- bash failover
+    wait_until 60 test -e begun
+    on 1 restart HUP
+    exits_with holder 1
+    test -e cleaned
 }

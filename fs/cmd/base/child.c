@@ -8,6 +8,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,7 +25,7 @@
 
 #define KEEPER_NAME "qfs-keeper"
 
-enum { CANNOT_RUN = 126, NOT_FOUND = 127, BY_SIGNAL = 128, ASKED_MAX = 1024 };
+enum { CANNOT_RUN = 126, NOT_FOUND = 127, BY_SIGNAL = 128, DESCENDANTS_MAX = 1 << 16 };
 
 static const int64_t LOOK_NS = 20000000; /* between two looks for orphans */
 /* A sender that goes from one process to the next reaches all three within this time. */
@@ -208,47 +209,73 @@ bool child_wait(struct child *child, int64_t ns)
     return true;
 }
 
-struct asked { /* the processes that have got SIGTERM */
-    pid_t list[ASKED_MAX];
-    size_t n;
+struct processes {
+    pid_t *list; /* owned */
+    size_t n, cap;
 };
 
-static void signal_one(pid_t pid, struct asked *asked)
+static void add_process(struct processes *all, pid_t pid)
 {
-    if (!asked) {
-        kill(pid, SIGKILL);
-        return;
-    }
-    for (size_t i = 0; i < asked->n; i++)
-        if (asked->list[i] == pid)
-            return;
-    if (asked->n < ASKED_MAX)
-        asked->list[asked->n++] = pid;
-    kill(pid, SIGTERM);
+    if (all->n < DESCENDANTS_MAX && !ARRAY_RESERVE(all->list, all->cap, all->n + 1))
+        all->list[all->n++] = pid;
 }
 
-/* Sends SIGTERM to each child that is not in `asked`, or, without that, SIGKILL to all. */
-static void signal_children(const struct child *child, struct asked *asked)
+/* Each thread has its own children. These files never wait for their process. */
+static void add_children(struct processes *all, pid_t parent)
 {
-    FILE *children = fopen("/proc/thread-self/children", "re");
+    char pattern[64];
+    glob_t files = {0};
     int pid;
 
+    snprintf(pattern, sizeof pattern, "/proc/%d/task/*/children", (int)parent);
+    (void)glob(pattern, GLOB_NOSORT, NULL, &files); /* it may have ended */
+    for (size_t i = 0; i < files.gl_pathc; i++) {
+        FILE *children = fopen(files.gl_pathv[i], "re");
+
+        while (children && fscanf(children, "%d", &pid) == 1)
+            add_process(all, pid);
+        if (children)
+            fclose(children);
+    }
+    globfree(&files);
+}
+
+/* The pids in the /proc of another namespace would name other processes here. */
+static bool has_own_proc(void)
+{
+    char self[16] = "";
+
+    return readlink("/proc/self", self, sizeof self - 1) > 0 && strtol(self, NULL, 10) == getpid();
+}
+
+/* All are listed before the first one gets the signal, so what a trap starts does not get it. */
+static void signal_descendants(const struct child *child, int number)
+{
+    struct processes all = {0};
+
+    if (has_own_proc())
+        add_children(&all, getpid());
+    for (size_t i = 0; i < all.n; i++)
+        add_children(&all, all.list[i]);
     if (child->pid > 0)
-        signal_one(child->pid, asked);
-    while (children && fscanf(children, "%d", &pid) == 1)
-        signal_one(pid, asked);
-    if (children)
-        fclose(children);
+        kill(child->pid, number);
+    for (size_t i = 0; i < all.n; i++)
+        if (all.list[i] != child->pid)
+            kill(all.list[i], number);
+    free(all.list);
 }
 
 /* A process that waits for a stopped member cannot end, so this gives up after another second. */
-void child_end(struct child *child)
+void child_end(struct child *child, int64_t grace_ns)
 {
-    const int64_t kill_ns = clock_boottime_ns() + SECOND;
-    struct asked asked = {0};
+    int64_t until_ns = clock_boottime_ns() + grace_ns;
 
-    while (reap(child) && clock_boottime_ns() < kill_ns + SECOND) {
-        signal_children(child, clock_boottime_ns() < kill_ns ? &asked : NULL);
+    signal_descendants(child, SIGTERM);
+    while (reap(child) && clock_boottime_ns() < until_ns)
+        await_news(child, LOOK_NS);
+    until_ns = clock_boottime_ns() + SECOND;
+    while (reap(child) && clock_boottime_ns() < until_ns) {
+        signal_descendants(child, SIGKILL);
         await_news(child, LOOK_NS);
     }
 }

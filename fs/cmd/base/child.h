@@ -38,7 +38,7 @@ int child_check(struct client *c);
 
 /* True: COMMAND and all its descendants have ended. False: the time is over. */
 bool child_wait(struct child *child, int64_t ns);
-/* Ends them all: with SIGTERM, and after a second with SIGKILL. */
-void child_end(struct child *child);
+/* Ends them all: with SIGTERM, and after `grace_ns` with SIGKILL. */
+void child_end(struct child *child, int64_t grace_ns);
 
 #endif

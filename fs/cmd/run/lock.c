@@ -43,7 +43,8 @@ struct lock {
     int64_t places;     /* 0: no --limit */
     int64_t timeout_ns; /* -1: none */
     int64_t deadline_ns;
-    int64_t session_ttl_ns;
+    int64_t session_ttl_ns, grace_ns;
+    bool has_waited; /* a running member has had its request */
     int fd;
     int done; /* an eventfd that ends the watcher */
     _Atomic bool lost;
@@ -122,13 +123,14 @@ static void await_release(const struct lock *l, int watch)
 }
 
 /* Without inotify a free place is found by the next look. */
-static int open_place(const struct lock *l)
+static int open_place(struct lock *l)
 {
     const int queue = open_lock(l, ".queue", true);
     int watch, fd, error;
 
     if (queue < 0)
         return -1;
+    l->has_waited = true;
     watch = inotify_init1(IN_CLOEXEC);
     (void)inotify_add_watch(watch, client_format(l->c, "%s/locks", mount_control(l->c)),
                             IN_CLOSE_WRITE);
@@ -142,6 +144,34 @@ static int open_place(const struct lock *l)
     return fd;
 }
 
+/* A call that the member has got fails in other ways than one on a dead mount, or on none. */
+static bool is_restart(struct lock *l, int error)
+{
+    if (error == ESHUTDOWN || endpoint_has_restarted(error))
+        l->has_waited = true;
+    return l->has_waited && error != EAGAIN &&
+           (error == ENOENT || endpoint_is_outage(error) || endpoint_has_restarted(error));
+}
+
+/* The request ends with the daemon, so it is made again when the next one runs. */
+static int open_over_restarts(struct lock *l)
+{
+    const size_t mark = client_mark(l->c);
+
+    for (bool has_warned = false;; has_warned = true) {
+        const int fd = l->places ? open_place(l) : open_lock(l, "", true), error = errno;
+
+        if (fd >= 0 || !is_restart(l, error) || is_late(l))
+            return fd;
+        if (!has_warned)
+            client_warn(
+                "the member has stopped: the wait for the lock \"%s\" goes on when it is back",
+                l->name);
+        client_release(l->c, mark);
+        (void)poll(NULL, 0, TICK_MS);
+    }
+}
+
 static int take(struct lock *l)
 {
     const char *name = client_keep(l->c, show_escaped(l->name));
@@ -152,7 +182,7 @@ static int take(struct lock *l)
     l->deadline_ns = clock_boottime_ns() + l->timeout_ns;
     if (l->timeout_ns > 0)
         set_alarm(l->timeout_ns);
-    l->fd = l->places ? open_place(l) : open_lock(l, "", true);
+    l->fd = open_over_restarts(l);
     error = errno;
     if (l->timeout_ns > 0)
         set_alarm(0);
@@ -238,7 +268,7 @@ static int keep(struct child *child, void *data)
     lost = error ? strerror(error) : hold(l, child);
     if (lost) {
         client_warn("the lock \"%s\" is lost, so \"%s\" is ended: %s", l->name, l->c->run[0], lost);
-        child_end(child);
+        child_end(child, l->grace_ns);
     }
     if (!error) {
         (void)eventfd_write(l->done, 1);
@@ -277,11 +307,13 @@ static int find_lock(struct lock *l)
 
 int client_lock(struct client *c)
 {
-    struct lock l = {.c = c, .timeout_ns = -1, .fd = -1};
+    struct lock l = {.c = c, .timeout_ns = -1, .grace_ns = SECOND, .fd = -1};
     int status = client_number(c, CLIENT_LIMIT, PLACES_MAX, &l.places);
 
     if (!status)
         status = client_time(c, CLIENT_TIMEOUT, &l.timeout_ns);
+    if (!status)
+        status = client_time(c, CLIENT_GRACE, &l.grace_ns);
     if (!status && c->option[CLIENT_VALUE] && strlen(c->option[CLIENT_VALUE]) > VALUE_MAX)
         status = client_usage(c, "--value is too long: allowed are %d bytes", VALUE_MAX);
     if (!status)
