@@ -84,6 +84,30 @@ waiting() { [ "$(fact "$1" waiters)" = "$2" ]; }
     rm -r "$MNT/cron"
 }
 
+@test "cron-once runs again after a longer period, a clock that was ahead, and a day of 23 hours" {
+    local when period wanted
+    mkdir -p "$S/bin" "$MNT/cron"
+    printf '#!/bin/sh\n[ "$1" = -d ] || set -- -d "$NOW" "$@"\nexec %s "$@"\n' "$(command -v date)" >"$S/bin/date"
+    chmod +x "$S/bin/date"
+    echo $(($(date -d 2027-01-01T10:00Z +%s) / 3600)) >"$MNT/cron/job" # as 0.6.0 has left it
+    while read -r when period wanted; do
+        same "$when" "$(NOW=$when TZ=GMT0BST,M3.5.0/1,M10.5.0 PATH=$S/bin:$PATH \
+            within 30 "$QFS_EXAMPLES/cron-once.sh" "$MNT" job "$period" echo runs || echo fails)" "$wanted"
+    done <<'END'
+2027-01-01T10:30 3600
+2027-01-02T00:00 86400 runs
+2027-01-01T23:59 86400
+2027-01-02T23:30 86400
+2028-02-06T00:00 86400 runs
+2027-03-28T00:00 86400 runs
+2027-03-28T12:00 86400
+2027-03-29T00:00 86400 runs
+2027-03-29T00:01 86400
+2027-03-30T00:00 86400 runs
+END
+    rm -r "$MNT/cron"
+}
+
 @test "cron-once runs nothing when another machine has begun the slice although it was locked" {
     mkdir -p "$S/bin"
     printf '#!/bin/bash\n%s "$@"\nstatus=$?\necho 1000000 >"%s"\nexit $status\n' "$(command -v cat)" "$MNT/cron/job$BATS_TEST_NUMBER" >"$S/bin/cat"
