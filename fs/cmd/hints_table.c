@@ -179,9 +179,9 @@ const struct hint hints_of_commands[] = {
     {"uptime|pid|term|id|cluster-id|cluster id|uuid|whereami",
      "quorumfs control status shows the ids of the cluster and of this member, the term, the pid "
      "and the uptime"},
-    {"wait|await|until",
+    {"await|until",
      "quorumfs status --wait waits until the cluster is healthy, and quorumfs publish --wait for "
-     "the followers; for a file, use: until quorumfs get PATH; do sleep 1; done"},
+     "the followers; quorumfs wait PATH waits for a file"},
     {"members|nodes|node|peers|peer|servers|hosts|list-members|list-peers|cluster members|cluster "
      "list|node list|node ls|member ls|member status|member show|member info|member health|get "
      "nodes|get members|ls members|status members|status nodes|machines|voters|member get|member "
@@ -541,7 +541,7 @@ const struct option_hint hints_of_options[] = {
     {"watch", "--exec|--run|--command|--cmd",
      "quorumfs follow PATH DIR --reload COMMAND runs a command after each change"},
     {"watch", "--once|-1|-n|--count|--timeout",
-     "use timeout 1m quorumfs watch PATH, or on the mount inotifywait FILE for one change"},
+     "use timeout 1m quorumfs watch PATH, or quorumfs wait PATH for a certain state"},
     {"put", "--mode|--owner|--chmod",
      "use chmod and chown on the mount; quorumfs publish SRC DEST keeps the mode of SRC"},
     {"rm", "-n|--dry-run",

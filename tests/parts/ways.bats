@@ -264,3 +264,51 @@ closed_pipe() {
     way=socket q publish "$(cp -a "$app" . && echo app)" app
     for way in socket token; do ends_with 1 '"app/current" is a symbolic link' q watch app/current/c; done
 }
+
+# start_wait ARGUMENT...: returns when the command has looked. It says so only on a terminal.
+start_wait() {
+    local -A option=([mount]="--mount=$M1" [socket]=--mount=data [token]=--token-file=token)
+    : >waiting
+    python3 -I -S -c 'import os, sys
+master, terminal = os.openpty()
+os.set_inheritable(master, True)
+os.dup2(terminal, 1)
+os.execv(sys.argv[1], sys.argv[1:])' "$QUORUMFS" wait "$@" "${option[$way]}" 2>>waiting 3>&- &
+    job=$! jobs+=("$!")
+    wait_until 60 grep -q 'waiting for' waiting
+}
+
+waits() {
+    q wait app/d/k --absent
+    ends_with 75 'timed out' q wait app/d/k --timeout 100ms
+    start_wait app/d/k --timeout 2m
+    q put app/d/k ''
+    wait "$job"
+    q wait app/d/k --value '' --timeout 0
+    ends_with 75 'timed out' q wait app/d/k --absent --timeout 0
+    ends_with 1 '--value is for files' q wait app/d --value 1
+    ends_with 2 'exclude each other' q wait app/d/k --value 1 --absent
+    q put app/d/k 'ready!'
+    start_wait app/d/k --value ready --timeout 2m
+    kill -STOP "$job"
+    echo ready | q put app/d/k
+    q put app/d/k over
+    kill -CONT "$job"
+    wait "$job"
+    start_wait app/d/k --absent --timeout 2m
+    q rm -r app/d
+    wait "$job"
+}
+
+@test "wait ends when a path exists, has had a value for a moment, or is gone" { by_each_way waits; }
+
+@test "wait works with a token that may only read" {
+    quorumfs token update "$T" --read app --mount "$M1"
+    way=token start_wait app/k --value ready --timeout 2m
+    way=mount q put app/k ready
+    wait "$job"
+    way=token start_wait app/k --absent --timeout 2m
+    rm -r "$M1/app"
+    wait "$job"
+    way=token ends_with 1 'outside the paths' q wait other --absent
+}

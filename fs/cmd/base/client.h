@@ -96,12 +96,14 @@ enum client_option {
     CLIENT_WIPE,
     CLIENT_FORCE,
     CLIENT_REQUIRE_MAJORITY,
+    CLIENT_ABSENT,
     CLIENT_OPTIONS
 };
 
 enum { CLIENT_WORDS_MAX = 3 };
 
-enum { /* exit statuses besides those of opts.h; only get, ls, put, rm and watch have the last three
+enum { /* exit statuses besides those of opts.h; only get, ls, put, rm, watch and wait have the last
+        * three
         */
        CLIENT_EXIT_TOKEN = 3, /* the members do not know the token */
        CLIENT_EXIT_MISSING,
@@ -199,6 +201,7 @@ int client_rollout(struct client *c);
 int client_status(struct client *c);
 int client_stop(struct client *c);
 int client_token(struct client *c);
+int client_wait(struct client *c);
 int client_watch(struct client *c);
 
 #endif

@@ -281,6 +281,24 @@ int side_content(const struct side_entry *e, mode_t mode, struct buf *out)
     return error;
 }
 
+int side_has_content(const struct side_entry *e, const struct stat *st, const struct buf *bytes,
+                     bool *out)
+{
+    struct buf content = {0};
+    int error;
+
+    if (e->listed) {
+        *out =
+            e->listed->size == bytes->len && e->listed->hash == part_hash(bytes->data, bytes->len);
+        return 0;
+    }
+    error = side_content(e, st->st_mode, &content);
+    *out = !error && content.len == bytes->len &&
+           (!bytes->len || !memcmp(content.data, bytes->data, bytes->len));
+    buf_fini(&content);
+    return error;
+}
+
 /* An attribute is its name with a NUL, the length of its value, and the value. */
 static int append_xattr(int fd, const char *name, struct buf *out)
 {

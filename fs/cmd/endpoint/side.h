@@ -71,6 +71,9 @@ int side_stat(struct side *s, const char *path, struct side_entry *entry, struct
 int side_open(const struct side_entry *e);
 /* Replaces `out` by the content of a file, or the target of a symbolic link. */
 int side_content(const struct side_entry *e, mode_t mode, struct buf *out);
+/* Whether a file has these bytes. It needs no more of a listing than its hashes. */
+int side_has_content(const struct side_entry *e, const struct stat *st, const struct buf *bytes,
+                     bool *out);
 /* Replaces `out` by the user.* attributes. side_next_xattr takes them apart. */
 int side_xattrs(const struct side_entry *e, mode_t mode, struct buf *out);
 
