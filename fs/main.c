@@ -45,6 +45,7 @@ int main(int argc, char *argv[])
     int status;
 
     supervisor_run_if_spawned(argc, argv);
+    client_take_access_token(&c);
     start_openssl();
     status = cmdline_parse(&c, argc, argv, &command);
     signal(SIGCHLD, SIG_DFL); /* if it is ignored, the exit status of a child is lost */

@@ -293,6 +293,13 @@ static int take_word(struct cmdline *l)
     return 0;
 }
 
+/* `n_behind` of the words stand behind the first `--`. */
+static bool begins_optional_command(const struct cmdline *l, int n_behind)
+{
+    return has_flag(l, COMMAND_MAY_RUN) && l->c->n_words == l->command->max_words &&
+           (n_behind == 0 || (!strcmp(*l->next, "--") && l->next[1]));
+}
+
 /* Behind a `--` there are words, and then the COMMAND. With `announce PATH -- true`, the VALUE
  * would be "true": so such a command needs a second `--` if it has words there. */
 static int take_rest(struct cmdline *l)
@@ -305,8 +312,12 @@ static int take_rest(struct cmdline *l)
     if (has_flag(l, COMMAND_RUNS) && missing > 0 &&
         (n <= missing || strcmp(l->next[missing], "--") != 0))
         return 0;
-    while (!status && !l->c->run && *l->next)
-        status = take_word(l);
+    while (!status && !l->c->run && *l->next) {
+        if (begins_optional_command(l, missing))
+            l->c->run = l->next + (missing > 0);
+        else
+            status = take_word(l);
+    }
     return status;
 }
 

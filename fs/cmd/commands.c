@@ -65,7 +65,8 @@ const struct command_option *commands_option(const struct command *command, size
                                                      "is another way to give MOUNTPOINT"};
     static const struct command_option of_token[] = {
         {CLIENT_TOKEN_FILE, 0, "token-file", "FILE",
-         "has an access token, so no mount is needed; default: $QUORUMFS_TOKEN_FILE"},
+         "has an access token, so no mount is needed; default: $QUORUMFS_TOKEN_FILE, or the token "
+         "itself in $QUORUMFS_ACCESS_TOKEN"},
         {CLIENT_VIA, 0, "via", "HOST:PORT",
          "uses the token at this address alone; default: $QUORUMFS_VIA"}};
     const size_t n_of_token = command->flags & COMMAND_TAKES_TOKEN ? 2 : 0;

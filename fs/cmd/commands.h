@@ -16,7 +16,8 @@ enum command_flag {
     COMMAND_TELLS_OUTAGE = 1 << 8, /* by CLIENT_EXIT_UNREACHABLE */
     COMMAND_TAKES_NAMES = 1 << 9,  /* its words are no paths, so a mount point stands for --mount */
     COMMAND_VALUE_WORD =
-        1 << 10, /* its last word is optional, may be any text, and is never shown */
+        1 << 10,               /* its last word is optional, may be any text, and is never shown */
+    COMMAND_MAY_RUN = 1 << 11, /* a COMMAND may follow the words, behind a `--` */
 };
 
 enum command_task { /* under which `quorumfs help` lists a command */

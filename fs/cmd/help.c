@@ -239,7 +239,7 @@ static void list_arguments(const struct command *command)
     const struct command_option *option;
 
     printf("word %s\n", command->completes ? command->completes : "FILE");
-    if (command->flags & COMMAND_RUNS)
+    if (command->flags & (COMMAND_RUNS | COMMAND_MAY_RUN))
         puts("runs COMMAND");
     for (size_t i = 0; (option = commands_option(command, i)); i++) {
         const char *kind = option->value ? option->value : "";

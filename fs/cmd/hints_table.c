@@ -79,7 +79,7 @@ const struct hint hints_of_commands[] = {
      "quorumfs watch PATH prints each change, and quorumfs log -f also who made it; quorumfs "
      "status and quorumfs control metrics show the cluster"},
     {"exec-watch|hook|trigger|on-change|webhook|onchange",
-     "quorumfs follow PATH DIR --reload COMMAND runs a command after each change"},
+     "quorumfs watch PATH -- COMMAND runs a command for each change"},
     {"destroy|teardown|uninstall|nuke|cluster destroy|cluster delete|cluster remove",
      "to end a cluster, run quorumfs stop on each member, disable its unit, and delete its data "
      "directory; quorumfs member remove takes one member out, and quorumfs rm PATH removes a file"},
@@ -418,7 +418,7 @@ const struct hint hints_of_commands[] = {
     {"get",
      "it takes one PATH, and --at REV for an old version; for several files, use cat on the mount"},
     {"ls", "it takes one PATH, and --at REV for an old listing"},
-    {"log|watch", "it takes one PATH, and --since REV for where to begin; quorumfs follow --reload "
+    {"log|watch", "it takes one PATH, and --since REV for where to begin; quorumfs watch PATH -- "
                   "COMMAND runs a command after a change"},
     {"put", "a VALUE with spaces needs quotes; quorumfs publish writes several files at once"},
     {"rm", "it takes one PATH; quorumfs publish changes several files at once"},
@@ -542,8 +542,7 @@ const struct option_hint hints_of_options[] = {
      "quorumfs follow PATH DIR --reload COMMAND runs a command after each change"},
     {"watch", "--once|-1|-n|--count|--timeout",
      "use timeout 1m quorumfs watch PATH, or quorumfs wait PATH for a certain state"},
-    {"put", "--mode|--owner|--chmod",
-     "use chmod and chown on the mount; quorumfs publish SRC DEST keeps the mode of SRC"},
+    {"put", "--owner", "use chown on the mount, or quorumfs publish SRC DEST --owner USER:GROUP"},
     {"rm", "-n|--dry-run",
      "quorumfs ls -r PATH lists what it would remove, and quorumfs rollback PATH undoes it"},
     {"backup", "--compress|--gzip|-z|--encrypt|--incremental|--keep|--path",

@@ -312,3 +312,42 @@ waits() {
     wait "$job"
     way=token ends_with 1 'outside the paths' q wait other --absent
 }
+
+handlers() {
+    local first revs=() handler='echo "$QUORUMFS_REVISION $QUORUMFS_EVENT $QUORUMFS_PATH" >>"$0"; [ $QUORUMFS_EVENT = put ]'
+    q put app/k 0
+    first=$(revision)
+    revs+=("$(q put 'app/$(a b)' 1)" "$(q put app/k 2)" "$(q rm app/k)" "$(q put app/k 3)")
+    ends_with 1 "status 1 for \"app/k\" in ${revs[2]}" q watch app --since "$first" -- sh -c "$handler" "$way.ran"
+    same runs "$(sed 's/^/revision /' "$way.ran" | paste -sd,)" "${revs[0]} put app/\$(a b),${revs[1]} put app/k,${revs[2]} delete app/k"
+    ends_with 1 '"false" has failed' q watch --since "$first" -- app -- false
+    ends_with 2 'too many' q watch -- echo true
+    ends_with 127 'cannot run' q watch app -- nonesuch
+}
+
+@test "watch runs a command for each change, until that fails" { by_each_way handlers; }
+
+mode() { q get app/k --json | json 'j["mode"], j["value"]'; }
+
+modes() {
+    (umask 077 && q put app/k 1 --mode 640)
+    q put app/k 2
+    same 'a mode that stays' "$(mode)" '0640 2'
+    q put app/k 3 --mode 400
+    same 'a new mode' "$(mode)" '0400 3'
+    ends_with 2 'for --mode' q put app/k 4 --mode ''
+}
+
+@test "put --mode" { by_each_way modes; }
+
+@test "a token in a variable works, and reaches no child process" {
+    QUORUMFS_ACCESS_TOKEN=$(<token)$'\r\n'
+    export QUORUMFS_ACCESS_TOKEN
+    echo 1 | stranger put app/k
+    stranger follow app live --once --state state --reload "env >$S/reload.env"
+    same copy "$(<live/k)" 1
+    quorumfs lock --mount "$M1" "$T" -- sh -c 'env; cat /proc/$PPID/environ' >lock.env
+    same 'environments without it' "$(grep -L qfp1 reload.env lock.env | xargs)" 'reload.env lock.env'
+    QUORUMFS_ACCESS_TOKEN=hunter2 ends_with 2 '"$QUORUMFS_ACCESS_TOKEN" has no token' stranger get app/k
+    QUORUMFS_ACCESS_TOKEN=hunter2 stranger get app/k --token-file token
+}

@@ -67,6 +67,20 @@ int child_check(struct client *c)
     return NOT_FOUND;
 }
 
+int child_run_plain(struct client *c, char *const *variables)
+{
+    const pid_t parent = getpid(), pid = fork();
+    int status = 0;
+
+    for (; pid == 0 && *variables; variables++)
+        client_memory(putenv(*variables) ? NULL : c);
+    if (pid == 0)
+        become(c->run, parent, -1, NULL);
+    if (pid < 0 || TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) < 0)
+        return -1;
+    return WIFEXITED(status) ? WEXITSTATUS(status) : BY_SIGNAL + WTERMSIG(status);
+}
+
 /* ---- The keeper ---- */
 
 /* `pkill quorumfs` must not reach the keeper, which would take that for a signal to the group. */

@@ -33,6 +33,10 @@ typedef int (*child_keep_cb)(struct child *child, void *data);
  * descriptor `held` is closed here, and stays open in the keeper and in COMMAND. If the program
  * cannot be run, the status is 126 or 127. */
 int child_run(struct client *c, int held, bool guarded, child_keep_cb keep, void *data);
+/* Runs c->run without a keeper, and waits for it. `variables` are NAME=VALUE for its environment,
+ * and then NULL. It is killed when this process ends. Returns its status as a shell gives it, or -1
+ * with errno. */
+int child_run_plain(struct client *c, char *const *variables);
 /* Fails with status 127 if there is no such program. */
 int child_check(struct client *c);
 

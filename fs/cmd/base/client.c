@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "fs/cmd/base/cleanup.h"
 #include "fs/cmd/base/show.h"
@@ -143,4 +144,30 @@ int client_time(struct client *c, enum client_option option, int64_t *out_ns)
         return 0;
     return client_usage(c, "bad value \"%s\" for --%s: allowed is a time, like 30s or 5m", text,
                         c->option_name[option]);
+}
+
+int client_mode(struct client *c, mode_t *out)
+{
+    const char *text = c->option[CLIENT_MODE];
+    const unsigned long mode = text ? strtoul(text, NULL, 8) : 0;
+
+    if (text && (text[strspn(text, "01234567")] || mode > 0777 || !(mode & S_IRUSR)))
+        return client_usage(c,
+                            "bad value \"%s\" for --mode: allowed is an octal mode that lets the "
+                            "owner read, like 640",
+                            text);
+    *out = (mode_t)mode;
+    return 0;
+}
+
+/* The bytes are wiped too, since /proc/self/environ would still show them. */
+void client_take_access_token(struct client *c)
+{
+    char *value = getenv(CLIENT_TOKEN_VARIABLE);
+
+    if (!value)
+        return;
+    c->access_token = *value ? client_format(c, "%s", value) : NULL;
+    explicit_bzero(value, strlen(value));
+    (void)unsetenv(CLIENT_TOKEN_VARIABLE);
 }

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "fs/common/settings/opts.h"
 
@@ -116,7 +117,7 @@ struct client {
     char *const *argv;                   /* of the process; all else points into a copy of it */
     const char *words[CLIENT_WORDS_MAX]; /* the arguments that are no options; NULL: not given */
     int n_words;
-    char *const *run;                   /* the COMMAND of lock and announce */
+    char *const *run;                   /* the COMMAND of lock, announce and watch */
     const char *option[CLIENT_OPTIONS]; /* NULL: not given; "": given, and it has no value */
     struct client_repeated {
         enum client_option option;
@@ -127,6 +128,7 @@ struct client {
     const char *maybe_value; /* an argument that was taken for an option, where a VALUE may stand */
     const char *option_name[CLIENT_OPTIONS]; /* of those that were given, for messages */
     struct fs_options member;                /* for a command that takes settings */
+    const char *access_token;                /* NULL: the variable is unset or empty */
     struct buf *why;
 
     /* terminal_detect fills these in. */
@@ -169,6 +171,11 @@ char *client_format(struct client *c, const char *format, ...)
 /* The value of an option. If it was not given, `out` stays. 0 or an exit status. */
 int client_number(struct client *c, enum client_option option, int64_t max, int64_t *out);
 int client_time(struct client *c, enum client_option option, int64_t *out_ns);
+int client_mode(struct client *c, mode_t *out); /* of --mode; 0 if that was not given */
+
+#define CLIENT_TOKEN_VARIABLE "QUORUMFS_ACCESS_TOKEN"
+/* Moves that variable to c->access_token, so that no child process inherits it. */
+void client_take_access_token(struct client *c);
 
 int client_announce(struct client *c);
 int client_announce_by_token(struct client *c);

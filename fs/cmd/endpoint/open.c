@@ -25,7 +25,10 @@ bool endpoint_takes_token(struct client *c, const char *path)
     const char *file = getenv("QUORUMFS_TOKEN_FILE");
     const char *absolute = path ? path_absolute(c, path) : NULL;
 
-    if (file && *file && !c->option[CLIENT_LINE] && !c->option[CLIENT_MOUNT] &&
+    client_take_access_token(c); /* the file of a follower may have set it by now */
+    if (!file || !*file)
+        file = c->access_token ? TOKEN_CONN_VARIABLE : NULL;
+    if (file && !c->option[CLIENT_LINE] && !c->option[CLIENT_MOUNT] &&
         (!absolute || !trees_mount_of(c, absolute)))
         c->option[CLIENT_LINE] = file;
     return c->option[CLIENT_LINE];

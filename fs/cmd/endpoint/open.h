@@ -20,7 +20,8 @@ void endpoint_open_unchecked(struct client *c, const char *path);
  * more likely a name. */
 bool endpoint_is_named_by(struct client *c, const char *word);
 /* Whether the command is to use an access token; its file is c->option[CLIENT_LINE] then.
- * QUORUMFS_TOKEN_FILE counts unless --mount is given, or `path` (may be NULL) lies on a mount. */
+ * QUORUMFS_TOKEN_FILE, or else QUORUMFS_ACCESS_TOKEN, counts unless --mount is given, or `path`
+ * (may be NULL) lies on a mount. */
 bool endpoint_takes_token(struct client *c, const char *path);
 
 #endif

@@ -31,6 +31,7 @@ struct update {
 struct update_value {
     struct buf content;
     int64_t ttl_ns; /* 0: the file is permanent */
+    mode_t mode;    /* 0: it stays, or comes from the umask */
 };
 
 /* Its view has at least `path`, with so many levels below it. update_end follows, also after a

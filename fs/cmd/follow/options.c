@@ -71,20 +71,6 @@ static int take_owner(struct client *c, struct follow_options *out)
     return 0;
 }
 
-static int take_mode(struct client *c, struct follow_options *out)
-{
-    const char *text = c->option[CLIENT_MODE];
-    const unsigned long mode = text ? strtoul(text, NULL, 8) : 0;
-
-    if (text && (text[strspn(text, "01234567")] || mode > 0777 || !(mode & S_IRUSR)))
-        return client_usage(c,
-                            "bad value \"%s\" for --mode: allowed is an octal mode that lets the "
-                            "owner read, like 640",
-                            text);
-    out->file_mode = (mode_t)mode;
-    return 0;
-}
-
 int follow_options_take(struct client *c, struct follow_options *out)
 {
     int64_t timeout_ns = 30000 * MS;
@@ -94,8 +80,8 @@ int follow_options_take(struct client *c, struct follow_options *out)
         return status;
     if (!c->words[0] || !c->words[1])
         return client_missing(c, c->words[0] ? "DIR" : "PATH");
-    if (take_plain(c) || take_delay(c, out) || take_owner(c, out) || take_mode(c, out) ||
-        client_time(c, CLIENT_TIMEOUT, &timeout_ns))
+    if (take_plain(c) || take_delay(c, out) || take_owner(c, out) ||
+        client_mode(c, &out->file_mode) || client_time(c, CLIENT_TIMEOUT, &timeout_ns))
         return OPTS_EXIT_USAGE;
     if (timeout_ns == 0)
         return client_usage(c, "bad value \"%s\" for --timeout: no command is that quick",

@@ -49,6 +49,14 @@ static int attach_new_lease(struct update *u, int fd, int64_t ttl_ns)
     return fsetxattr(fd, LEASE_XATTR, name, strlen(name), 0) ? errno : 0;
 }
 
+/* Only the owner may call chmod, even for the mode that the file has. */
+static int set_mode(int fd, mode_t mode)
+{
+    struct stat st;
+
+    return fstat(fd, &st) || ((st.st_mode & 07777) != mode && fchmod(fd, mode)) ? errno : 0;
+}
+
 static int write_file(struct update *u, const struct side_entry *e,
                       const struct update_value *value)
 {
@@ -64,6 +72,8 @@ static int write_file(struct update *u, const struct side_entry *e,
         error = attach_new_lease(u, fd, value->ttl_ns);
     else if (!error && had_lease && fsetxattr(fd, LEASE_XATTR, "", 0, 0))
         error = errno;
+    if (!error && value->mode)
+        error = set_mode(fd, value->mode);
     return close(fd) && !error ? errno : error;
 }
 

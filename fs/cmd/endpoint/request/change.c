@@ -183,6 +183,8 @@ static int put(struct update *u, const struct update_value *value)
         old.st_mtim = source.st.st_mtim;
         source.st = old;
     }
+    if (value->mode)
+        source.st.st_mode = S_IFREG | value->mode;
     add_entry(u->change, path, &source);
     buf_fini(&source.xattrs);
     u->change->message->is_put = true;

@@ -15,11 +15,17 @@ static uint32_t at_most(const struct token_conn *conn, uint32_t ms)
     return conn->most_ms && conn->most_ms < ms ? (uint32_t)conn->most_ms : ms;
 }
 
+static bool is_in_variable(const struct client *c)
+{
+    return c->access_token && !strcmp(c->option[CLIENT_LINE], TOKEN_CONN_VARIABLE);
+}
+
 static int parse_file(struct client *c, struct part_line *out, uint64_t *sum, struct buf *why)
 {
     const char *path = c->option[CLIENT_LINE];
     struct buf text = {0}, fault = {0};
-    int err = opts_read_text(path, &text, why);
+    int err = is_in_variable(c) ? buf_printf(&text, "%s", c->access_token)
+                                : opts_read_text(path, &text, why);
 
     if (!err && (err = part_line_take(buf_cstr(&text), out, &fault)))
         buf_printf(why, "\"%s\" has no token: %s", path, buf_cstr(&fault));
@@ -118,7 +124,7 @@ int token_conn_fail(struct token_conn *conn, int err, struct buf *why)
 void token_conn_anchor_files(struct client *c)
 {
     static const char *const names[] = {"QUORUMFS_TLS_CA", "QUORUMFS_TLS_CERT", "QUORUMFS_TLS_KEY"};
-    const char *path = path_absolute(c, c->option[CLIENT_LINE]);
+    const char *path = is_in_variable(c) ? NULL : path_absolute(c, c->option[CLIENT_LINE]);
 
     c->option[CLIENT_LINE] = path ? path : c->option[CLIENT_LINE];
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {

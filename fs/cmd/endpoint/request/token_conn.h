@@ -6,6 +6,9 @@
 #include "fs/cmd/base/client.h"
 #include "replica/lines.h"
 
+/* It stands in the place of the file's name if the token is c->access_token. */
+#define TOKEN_CONN_VARIABLE "$" CLIENT_TOKEN_VARIABLE
+
 struct token_conn {
     struct client *c;
     const char *typed;   /* the path that is followed or announced, for messages */
