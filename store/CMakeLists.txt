@@ -55,6 +55,7 @@ add_library(qfs_store STATIC
     read/kv_regrant.c
     read/lock_read.c
     read/past.c
+    read/quiet.c
     read/read.c
     read/whole.c
     state/allowance.c

@@ -223,4 +223,10 @@ int store_today_allows(struct store_reader *r, struct store_today *t, uint64_t i
 int store_today_allows_past(struct store_reader *r, struct store_today *t, const char *path,
                             size_t len, unsigned want);
 
+/* Moves *after on, over revisions that have changed nothing at or below a path, and have moved no
+ * directory above it. Each name that it looks at takes one of `budget`. *after stays if that runs
+ * out, or if the result would depend on a directory that the user may not list today. */
+int store_skip_quiet(struct store_reader *r, struct store_today *t, struct store_bytes path,
+                     int64_t *budget, int64_t *after);
+
 #endif

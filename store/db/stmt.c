@@ -131,6 +131,12 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_PAST_NAMES_NOW] = {"SELECT name FROM node WHERE parent = ?1 AND name > ?2 AND born < ?3 AND ?4 >= 0 ORDER BY name LIMIT ?5", READ},
     [STMT_PAST_NAMES_ENDED] = {"SELECT DISTINCT name FROM name_h WHERE parent = ?1 AND name > ?2 AND from_rev < ?3 AND to_rev > ?4 ORDER BY name "
                                "LIMIT ?5", READ},
+    /* When a name is next bound, or loses the binding that it has at ?3. */
+    [STMT_QUIET_NAME] = {"SELECT born FROM node WHERE parent = ?1 AND name = ?2 UNION ALL "
+                         "SELECT min(from_rev) FROM name_h WHERE parent = ?1 AND name = ?2 AND from_rev > ?3 UNION ALL "
+                         "SELECT (SELECT to_rev FROM name_h WHERE parent = ?1 AND name = ?2 AND from_rev <= ?3 ORDER BY from_rev DESC LIMIT 1)", READ},
+    [STMT_QUIET_DIR] = {"SELECT ino, born, 9223372036854775807, seq FROM node WHERE parent = ?1 UNION ALL "
+                        "SELECT ino, from_rev, to_rev, 9223372036854775807 FROM name_h WHERE parent = ?1", READ},
     [STMT_LIST_NOW] = {"SELECT name, ino FROM node WHERE parent = ?1 AND name > ?2 ORDER BY name", READ},
     [STMT_LIST_AT] = {"SELECT name, ino FROM node WHERE parent = ?1 AND name > ?2 AND born <= ?3 UNION ALL "
                       "SELECT name, ino FROM name_h WHERE parent = ?1 AND name > ?2 AND from_rev <= ?3 AND to_rev > ?3 ORDER BY name", READ},

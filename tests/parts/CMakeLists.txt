@@ -1,6 +1,6 @@
 # Machines that get only their part of the tree.
 if(TARGET quorumfs)
-    foreach(name parts worlds faults watchers ways outages saves tokens requests followers plain lives)
+    foreach(name parts worlds faults watchers ways quiet outages saves tokens requests followers plain lives)
         qfs_bats_test(parts/${name} ${CMAKE_CURRENT_SOURCE_DIR}/${name}.bats cluster 1800)
     endforeach()
     foreach(name reports installs)

@@ -19,6 +19,8 @@ struct log_job {
     struct store_reader *reader;
     struct store_revision revision; /* the one that was looked at last */
     struct buf *lines;
+    int64_t
+        skip_budget; /* names; it keeps a large directory from costing more than the events would */
 };
 
 static const char *take_revision(const char *text, int64_t *out)
@@ -155,9 +157,28 @@ static int append_block(struct log_job *job, const struct feed_block *b)
     return err;
 }
 
+/* Where a read ends must not tell a token of changes that it may not see. */
+static int skip_quiet(struct log_job *job, struct feed_cache *cache, int64_t *at)
+{
+    const struct feed_filter *f = &job->query->filter;
+    const int64_t from = *at, last = job->query->range.last;
+    int err;
+
+    if (!f->len || job->skip_budget <= 0 || last - from <= FEED_PAGE ||
+        (f->shows && !f->shows(f->data, f->path, false)))
+        return 0;
+    err = store_skip_quiet(job->reader, &job->today, (struct store_bytes){f->path, f->len},
+                           &job->skip_budget, at);
+    *at = *at < last ? *at : last;
+    if (*at > from)
+        feed_cache_clear(cache);
+    return err;
+}
+
 int log_read(struct store_reader *reader, const struct log_query *query, struct buf *out)
 {
-    struct log_job *job = &(struct log_job){.query = query, .lines = out};
+    struct log_job *job =
+        &(struct log_job){.query = query, .lines = out, .skip_budget = EVENTS_MAX};
     struct feed_cache cache = {0};
     int64_t at = job->query->range.after;
     size_t looked_at = 0;
@@ -169,6 +190,9 @@ int log_read(struct store_reader *reader, const struct log_query *query, struct 
            job->lines->len < BYTES_MAX) {
         struct feed_block *b = NULL;
 
+        err = skip_quiet(job, &cache, &at);
+        if (err || at == query->range.last)
+            break;
         err = query->cancel.is_cancelled(query->cancel.data)
                   ? QE_SHUTDOWN
                   : feed_block_read(reader, at, &cache, &b);
