@@ -106,7 +106,7 @@ mounts_there() {
 
 # ---- Other releases ----
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "a daemon that is older than the command: restart it" {
     QUORUMFS=$(old_release) starts 1
     says 1 'the daemon is of an older release: restart it' quorumfs status "$M1" --locks

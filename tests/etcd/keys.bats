@@ -54,7 +54,7 @@ entries() { find . -mindepth 1 | wc -l; }
     crowds hidden_in_long_queue
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "a chmod of a directory with too many keys makes the watchers that it concerns list anew" {
     chmod 755 .
     crowds large_chmod
@@ -140,7 +140,7 @@ entries() { find . -mindepth 1 | wc -l; }
     keys unreadable_with_lease
 }
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "pages are of one revision, and have exact counts" { keys pages; }
 
 # bats test_tags=long

@@ -436,7 +436,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     same "after a move as root" "$(keys_of old)" "$(keys_of ctl)"
 }
 
-# bats test_tags=slow
+# bats test_tags=timed
 @test "an unlock or a foreign put in the last step fails the move" {
     local lease side before
     has_more_leases_than() { (($(ctl lease list | wc -l) > $1)); }

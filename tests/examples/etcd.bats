@@ -48,7 +48,7 @@ E
 
 # ---- There and back -----------------------------------------------------------------------------------------------------------------
 
-# bats test_tags=slow
+# bats test_tags=long
 @test "what goes to an etcd and comes back is the same, whatever its names and bytes" {
     etcd_start
     python3 -c '
