@@ -47,11 +47,12 @@ add_library(qfs_replica STATIC
     common/member_table.c
     common/request.c
     common/steady.c
-    dir/aio.c
     dir/check.c
     dir/dir.c
     dir/examine.c
     dir/keys.c
+    dir/log_files.c
+    dir/log_io.c
     dir/marker.c
     dir/openssl.c
     dir/pin.c
@@ -60,7 +61,7 @@ add_library(qfs_replica STATIC
     dir/starts.c
     dir/witness.c
     dir/successor.c
-    dir/transport.c
+    dir/writer.c
     fleet/blank.c
     fleet/contacts.c
     fleet/fleet.c
@@ -164,7 +165,3 @@ add_library(qfs_replica STATIC
 target_include_directories(qfs_replica PUBLIC ${PROJECT_BINARY_DIR})
 target_link_libraries(qfs_replica PUBLIC qfs_store PRIVATE PkgConfig::RAFT PkgConfig::LIBUV PkgConfig::PROTOBUFC PkgConfig::TLS PkgConfig::OPENSSL)
 target_compile_definitions(qfs_replica PRIVATE HASH_NONFATAL_OOM=1) # uthash: out of memory is an error like others; what could not be added has no table
-if(QFS_SANITIZE)
-    target_sources(qfs_replica PRIVATE guard/guard_heap.c)
-    target_link_options(qfs_replica INTERFACE LINKER:-u,guard_heap_install)
-endif()

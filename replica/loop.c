@@ -16,9 +16,6 @@ enum { BEAT_MS = 100 }; /* how often leases and keepalives are looked at: a tent
 static const int64_t STOP_PATIENCE_NS = INT64_C(10) * 1000000000; /* a write under way ends by then, or the disk is gone */
 
 #ifdef __SANITIZE_THREAD__
-/* libraft closes an event descriptor before it takes it out of epoll, when a worker may have
- * opened a file under the same number. The kernel has dropped the closed one from epoll by
- * itself and refuses the file, so nothing comes of it. */
 const char *__tsan_default_suppressions(void);
 /* libuv closes descriptors without telling the sanitizer: it sees a race when another thread
  * gets the number next. */

@@ -10,6 +10,7 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <uv.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -116,8 +117,7 @@ struct replica {
 
     /* Raft loop only, once it runs. */
     struct loop loop;
-    struct raft_uv_transport transport; /* never connects: see `network` */
-    struct raft_io io;            /* raft_uv's, decorated by `network` and then by `guard` */
+    struct raft_io io;            /* log_io's, decorated by `network` and then by `guard` */
     struct network network;       /* connections to the other members */
     struct own_key own_key;       /* by which the others know us */
     struct closing closing;       /* of a cluster of one that got an address */
@@ -126,7 +126,6 @@ struct replica {
     struct raft raft;             /* libraft's state */
     struct raft_fsm fsm;          /* fsm.c */
     struct guard guard;           /* what makes libraft safe */
-    bool io_inited;               /* raft_uv_init succeeded: raft_uv_close is due */
     struct replica *kept_before;  /* of members that could not be freed: a checker of leaks finds them by this list */
     bool raft_inited;             /* raft_init succeeded: raft_close is due */
     struct raft_apply apply;      /* the one entry in flight */

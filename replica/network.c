@@ -1,4 +1,4 @@
-/* network: stands between libraft and the disk functions of raft_uv. It passes the disk functions
+/* network: stands between libraft and the disk functions of log_io. It passes the disk functions
  * on, and takes the place of those that send and receive. */
 #include "replica/network.h"
 

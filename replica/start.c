@@ -12,10 +12,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "replica/dir/aio.h"
+#include "replica/dir/log_io.h"
 #include "replica/dir/marker.h"
 #include "replica/dir/segment.h"
-#include "replica/dir/transport.h"
 #include "replica/dir/successor.h"
 #include "replica/member.h"
 #include "replica/quorum/known.h"
@@ -100,26 +99,6 @@ static bool hook_full(void *data)
     struct replica *r = data;
 
     return !disk_follows(r, guard_unwritten_bytes(&r->guard)) || applier_behind(r);
-}
-
-/* A file that ends behind the index of the truncation is one that should have gone: what was
- * written since is in an open one. Such a log must not be loaded again. */
-static bool hook_truncated(void *data, uint64_t index)
-{
-    struct replica *r = data;
-    struct segment_file *files = NULL;
-    struct buf why = {0};
-    bool sound = true;
-    size_t n = 0;
-
-    if (segment_list(r->dir.raft, &files, &n, &why) == 0)
-        for (size_t i = 0; i < n; i++)
-            sound = sound && (files[i].kind != SEGMENT_CLOSED || files[i].last < index);
-    free(files);
-    buf_fini(&why);
-    if (!sound)
-        member_note_unfit(r, "its log could not be truncated");
-    return sound;
 }
 
 static void hook_step(void *data)
@@ -315,26 +294,21 @@ static int raft_error(struct replica *r, int rv, struct buf *why)
     else if (rv == RAFT_CORRUPT || rv == RAFT_MALFORMED)
         buf_printf(why, "the log in \"%s\" is damaged: %s; " DIR_REMEDY, r->dir.raft, detail);
     else
-        buf_printf(why, "cannot open the log in \"%s\": %s%s", r->dir.raft, *detail ? detail : raft_strerror(rv), aio_advice(detail));
+        buf_printf(why, "cannot open the log in \"%s\": %s", r->dir.raft, *detail ? detail : raft_strerror(rv));
     return rv == RAFT_CORRUPT || rv == RAFT_MALFORMED ? QE_CORRUPT : rv == RAFT_NOMEM ? QE_NOMEM : rv == RAFT_NOSPACE ? QE_DISKFULL : QE_IO;
 }
 
 static int start_raft(struct replica *r, struct buf *why)
 {
-    const struct guard_hooks hooks = {r, hook_fail, hook_tick, hook_written, hook_install, hook_full, hook_truncated, hook_step,
+    const struct guard_hooks hooks = {r, hook_fail, hook_tick, hook_written, hook_install, hook_full, hook_step,
                                       hook_heard, hook_appended, hook_committed, hook_counts, network_abstains, hook_unfit};
     char address[16], wider[32]; /* "[::]:PORT" */
     int err, rv;
 
-    transport_init_alone(&r->transport);
-    rv = raft_uv_init(&r->io, &r->loop.uv, r->dir.raft, &r->transport);
+    rv = log_io_init(&r->io, &r->loop.uv, r->dir.raft, guard_disk_failed);
     if (rv)
         return raft_error(r, rv, why);
-    r->io_inited = true;
-    raft_uv_set_auto_recovery(&r->io, false); /* else a damaged segment is put aside, with the acknowledged writes in it */
-    _Static_assert((int)MEMBER_SEGMENT_BYTES == SEGMENT_ALLOCATED_BYTES, "examine.c takes a shorter file for truncated");
-    raft_uv_set_segment_size(&r->io, MEMBER_SEGMENT_BYTES);
-    raft_uv_set_snapshot_compression(&r->io, false); /* a marker is tiny, and has a checksum of its own */
+    _Static_assert((int)MEMBER_SEGMENT_BYTES == SEGMENT_ALLOCATED_BYTES, "the disk's budget counts the log's segments");
     r->guard.marker_bytes = fsm_marker_bytes();
     network_install(r);
     guard_install(&r->guard, &r->raft, &r->io, &hooks);
@@ -585,14 +559,16 @@ static void member_close(struct replica *r, bool loop_made)
     if (loop_made) {
         loop_stop(r);
         keep = r->loop.abandoned;
-        if (keep)
+        if (keep) {
             applier_kill(r);
+            log_io_abandon(&r->io);
+        }
     }
     applier_stop(r);
     if (!keep || !copy_making(r)) /* its worker may be reading it, and nobody waits for that */
         store_close(r->store);
     if (keep)
-        r->dir.pin.fd = r->dir.pin.raft_fd = -1; /* libraft's paths must not come to mean something else */
+        r->dir.pin.fd = r->dir.pin.raft_fd = -1; /* the writer's paths must not come to mean something else */
     dir_fini(&r->dir);
     if (keep) { /* libraft was in the middle of something: its memory, and ours that it points to, stays until the process ends */
         static struct replica *_Atomic kept;
@@ -600,8 +576,7 @@ static void member_close(struct replica *r, bool loop_made)
         r->kept_before = atomic_exchange(&kept, r);
         return;
     }
-    if (r->io_inited)
-        raft_uv_close(&r->io);
+    log_io_fini(&r->io);
     parts_free(r->parts);
     guard_fini(&r->guard);
     applier_fini(r);

@@ -1,7 +1,7 @@
 /* disk: what a member does about a disk that fills up.
  *
- * Refusing early is cheap, failing late is not: libraft allocates whole segments and must be
- * stopped when that fails. So users' commands are refused while the log, SQLite's WAL and the
+ * Refusing early is cheap, failing late is not: the log allocates whole segments, and the member
+ * stops when that fails. So users' commands are refused while the log, SQLite's WAL and the
  * ballast could not grow to their full size beside them. What these take now counts as room:
  * it comes and goes, and the limit must not move with it.
  *
@@ -32,7 +32,7 @@
 static const int64_t OWN_BYTES = 13 * SEGMENT;      /* the log and the WAL at their longest (60 MB), the ballast, and what the database may grow by unseen */
 static const int64_t OWN_COUNTS_MAX = 11 * SEGMENT; /* of what those take now. A longer log or WAL does not go soon enough */
 static const int64_t REUSABLE_MAX = 4 * SEGMENT;    /* of the database file's free pages that count, by half */
-static const int64_t NEXT_BYTES = 2 * SEGMENT;      /* free at any moment, or the ballast goes: libraft allocates two segments ahead */
+static const int64_t NEXT_BYTES = 2 * SEGMENT;      /* free at any moment, or the ballast goes: the log allocates two segments ahead */
 static const int64_t START_BYTES = 1 << 20;         /* free for a session and the first inode numbers, for which the segments that a start has made have room */
 static const int64_t LOOK_CLOSELY_BYTES = 32 * SEGMENT; /* with more free, what the member itself takes does not matter */
 static const int64_t SHORT_BYTES = 4 * SEGMENT;     /* free; more than that by SHORT_MARGIN_MAX, and no log is kept for others */

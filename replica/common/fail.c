@@ -2,7 +2,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "replica/dir/aio.h"
 #include "replica/member.h"
 #include "store/base/log.h"
 
@@ -21,7 +20,7 @@ static void fail(struct replica *r, int code, const char *text)
     struct buf shown = {0};
     bool first, tells_owner;
 
-    if (!buf_printf(&shown, "%s%s", text, aio_advice(text)))
+    if (!buf_printf(&shown, "%s", text))
         pin_translate(&r->dir, &shown);
     pthread_mutex_lock(&r->lock);
     first = !r->failed;

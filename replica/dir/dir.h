@@ -1,7 +1,7 @@
 /* The data directory DIR of a member: its layout, its lock, its identity and its ballast.
  *
  *   lock            held with flock by the process that serves DIR; holds its process id
- *   raft/           libraft's log: segments, metadata1, metadata2, marker snapshots
+ *   raft/           the log: segments, metadata1, metadata2, marker snapshots
  *   raft/epoch      the identity: cluster, member, epoch; checked against the database
  *   CURRENT         the database in use (store's)
  *   state-N.db      the database (store's), with -wal and -shm

@@ -1,7 +1,6 @@
-/* examine: looks at DIR/raft before libraft opens it. It first plans what to do with each file: it
+/* examine: looks at DIR/raft before the log is loaded. It first plans what to do with each file: it
  * repairs what a crash has left, and drops damaged files that the log does not need. Only if the
- * result is a whole log does it change anything. So libraft never meets damage, which it would
- * drop without a word, misread, or crash at. */
+ * result is a whole log does it change anything. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -15,8 +14,6 @@
 #include "replica/dir/segment.h"
 #include "store/base/err.h"
 #include "store/base/log.h"
-
-enum { PREAMBLE_BYTES = 16 }; /* libraft reads so much of a batch, even where there is none */
 
 enum action { KEEP, CUT /* behind its sound entries */, CLOSE, REMOVE };
 
@@ -54,7 +51,7 @@ static void close_first_open(struct plan *p, uint64_t first, const char *reason)
     *at = closed;
 }
 
-/* The closed segment behind the newest gap, or the first one; NULL if there is none. libraft uses
+/* The closed segment behind the newest gap, or the first one; NULL if there is none. The log uses
  * none before it. `before` gets the one on the other side of the gap, or NULL. */
 static struct item *first_used(const struct plan *p, struct item **before)
 {
@@ -101,7 +98,7 @@ static int read_segments(struct plan *p, const uint8_t *cluster_id)
     return err;
 }
 
-/* libraft uses only the newest marker that has both files. */
+/* Only the newest marker that has both files counts. */
 static int read_markers(struct plan *p)
 {
     for (struct item *it = p->end; it > p->markers;) {
@@ -132,9 +129,8 @@ static void plan_truncation(struct plan *p)
 }
 
 /* A snapshot from the leader takes the place of the log: when it is written the segments go. A
- * crash before that leaves segments that end below it. libraft refuses those when there are open
- * ones as well, which it always has at hand, allocated and not used: it hopes that they go on
- * where the others end. The marker vouches for all that these segments hold. */
+ * crash before that leaves segments that end below it. New entries would seem to follow them.
+ * The marker vouches for all that these segments hold. */
 static void plan_install(struct plan *p)
 {
     for (const struct item *it = p->items; it < p->markers; it++)
@@ -145,7 +141,7 @@ static void plan_install(struct plan *p)
         decide(it, REMOVE, NULL);
 }
 
-/* libraft says nothing when it cannot close a segment, and goes on. When a later one is closed,
+/* Releases up to 0.6.0 go on when they cannot close a segment. When a later one is closed,
  * the entries of the first are missing between the closed ones, which nothing else can cause
  * above the newest marker. They are in the open segment with the lowest number, whole, because
  * later ones were begun after it. */
@@ -169,7 +165,7 @@ static void plan_unclosed(struct plan *p)
 static int find_command(void *data, const struct segment_entry *e)
 {
     (void)data;
-    return e && e->command ? QE_EXIST : 0;
+    return e && e->type == SEGMENT_COMMAND ? QE_EXIST : 0;
 }
 
 /* A command has the leader's time in nanoseconds. Other entries may be equal by chance. */
@@ -191,7 +187,7 @@ static bool repeats(const struct plan *p, const struct item *open, const struct 
 }
 
 /* A segment is renamed when it is closed, so a second rsync without --delete leaves it under both
- * names. libraft would append its entries to the log once more. */
+ * names. Its entries would be loaded twice. */
 static void plan_leftovers(struct plan *p)
 {
     for (struct item *it = p->open; it < p->markers; it++)
@@ -218,8 +214,7 @@ static int refuse_file(const struct plan *p, const struct item *it, const char *
     return QE_CORRUPT;
 }
 
-/* An open segment is written only after the one before it is complete. libraft frees memory twice
- * if it reads beyond the end of one, so it gets none with a torn or very short tail. */
+/* An open segment is written only after the one before it is complete. */
 static int plan_open(struct plan *p)
 {
     const struct item *torn = NULL;
@@ -241,7 +236,7 @@ static int plan_open(struct plan *p)
             torn = it;
         if (torn == it && s->used_bytes == 0)
             decide(it, REMOVE, "it is damaged, and holds no entries");
-        else if (torn == it || s->file_bytes - s->used_bytes < PREAMBLE_BYTES)
+        else if (torn == it)
             decide(it, s->n_entries ? CUT : REMOVE, NULL);
     }
     return 0;
@@ -330,13 +325,13 @@ static int compare_entry(void *data, const struct segment_entry *e)
     uint32_t crc;
 
     if (!e || c->index++ != c->position->applied ||
-        store_position_is(c->position, e->term, e->command ? e->data.data : NULL, e->data.len,
-                          &crc))
+        store_position_is(c->position, e->term, e->type == SEGMENT_COMMAND ? e->data.data : NULL,
+                          e->data.len, &crc))
         return 0;
     return QE_CORRUPT;
 }
 
-/* After the loss of a file, libraft would close the open segments under wrong indexes. */
+/* After the loss of a file, the open segments would be closed under wrong indexes. */
 static int compare(const struct plan *p, const struct extent *log, const struct store_position *pos)
 {
     struct comparison c = {pos, log->holder_first};
@@ -405,7 +400,7 @@ static bool change_file(int dir_fd, const struct item *it)
     char name[sizeof f->name];
 
     if (it->action != REMOVE) {
-        snprintf(name, sizeof name, "%016" PRIu64 "-%016" PRIu64, f->first, f->last);
+        snprintf(name, sizeof name, SEGMENT_CLOSED_NAME, f->first, f->last);
         return cut_file(dir_fd, it) &&
                (it->action == CUT || !renameat(dir_fd, f->name, dir_fd, name));
     }

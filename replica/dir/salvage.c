@@ -6,7 +6,7 @@
  * rest are writes whose makers were told nothing, or that the outcome is not known.
  *
  * The log is read from a copy of it, in the directory that is being made: there it is repaired
- * as before a start, without which libraft's files are not always one log. */
+ * as before a start, without which the files are not always one log. */
 #include "replica/dir/salvage.h"
 
 #include <errno.h>
@@ -127,7 +127,7 @@ static int compare(struct reading *r, const struct segment_entry *e)
 {
     uint32_t crc;
 
-    if (store_position_is(&r->pos, e->term, e->command ? e->data.data : NULL, e->data.len, &crc))
+    if (store_position_is(&r->pos, e->term, e->type == SEGMENT_COMMAND ? e->data.data : NULL, e->data.len, &crc))
         return 0;
     r->superseded = r->pos.installed_at == r->pos.applied;
     if (r->superseded)
@@ -146,7 +146,7 @@ static int take_entry(void *data, const struct segment_entry *e)
     index = r->end = r->next++;
     if (index == r->pos.applied)
         return compare(r, e);
-    if (index < r->pos.applied || !e->command || r->superseded)
+    if (index < r->pos.applied || e->type != SEGMENT_COMMAND || r->superseded)
         return 0;
     r->batch[r->n++] = (struct store_entry){index, e->term, e->data};
     r->bytes += e->data.len;

@@ -1,4 +1,4 @@
-/* segment: looks through libraft's files, whose layout is in segment.h. segment_read checks the
+/* segment: reads and encodes the log's files, whose layout is in segment.h. segment_read checks the
  * batches of one file from its beginning, and then decides whether what is behind the last sound
  * one is a write that was cut off, or damage. */
 #include "replica/dir/segment.h"
@@ -18,15 +18,10 @@
 #include "store/base/le.h"
 
 enum {
-    FORMAT = 1,            /* of every file of libraft's */
-    HEAD = 8,              /* bytes of a file's format number */
-    BLOCK = 4096,          /* libraft writes whole blocks, padded with zero bytes */
+    FORMAT = 1,            /* of every file */
     ENTRIES_MAX = 1 << 18, /* in a batch; more can only be damage */
-    METADATA_SIZE = 32,
     TERM_BITS = 62,        /* a higher term can only be damage */
-    TYPE_COMMAND = 1,      /* entry types of libraft */
-    TYPE_CHANGE = 3,
-    FILE_BYTES_MAX = 256 << 20, /* no file of libraft's comes near it */
+    FILE_BYTES_MAX = 256 << 20, /* no file comes near it */
 };
 
 /* ---- CRC ----------------------------------------------------------------------------------------------------------------- */
@@ -153,6 +148,11 @@ static bool all_zero(const uint8_t *p, size_t len)
     return len == 0 || (p[0] == 0 && memcmp(p, p + 1, len - 1) == 0);
 }
 
+static size_t padded(size_t len)
+{
+    return (len + 7) & ~(size_t)7;
+}
+
 enum batch_state { BATCH_SOUND, BATCH_BAD_DATA /* sound header */, BATCH_BAD };
 
 struct batch {
@@ -175,7 +175,7 @@ static enum batch_state read_batch(const uint8_t *p, size_t left, const uint8_t 
         return BATCH_BAD;
     for (uint64_t i = 0; i < b->n; i++) {
         entry = p + 16 + 16 * i;
-        if (entry[8] < TYPE_COMMAND || entry[8] > TYPE_CHANGE)
+        if (entry[8] < SEGMENT_COMMAND || entry[8] > SEGMENT_CHANGE)
             return BATCH_BAD;
         data += ((uint64_t)le32_get(entry + 12) + 7) & ~UINT64_C(7);
     }
@@ -188,9 +188,9 @@ static enum batch_state read_batch(const uint8_t *p, size_t left, const uint8_t 
     for (uint64_t i = 0; i < b->n; i++) {
         size_t len = le32_get(p + 16 + 16 * i + 12);
 
-        if (p[16 + 16 * i + 8] == TYPE_COMMAND && store_entry_check(entry, len, cluster_id, &crc))
+        if (p[16 + 16 * i + 8] == SEGMENT_COMMAND && store_entry_check(entry, len, cluster_id, &crc))
             b->foreign = true;
-        entry += (len + 7) & ~(size_t)7;
+        entry += padded(len);
     }
     return BATCH_SOUND;
 }
@@ -207,7 +207,7 @@ static void judge_tail(const uint8_t *data, size_t len, size_t at, enum batch_st
     out->tail = SEGMENT_TORN;
     out->ends_in_batch = at + (state == BATCH_BAD_DATA ? bad->size : 32) > len;
     if (state == BATCH_BAD_DATA && at + bad->size <= len) {
-        size_t end = (at + bad->size + BLOCK - 1) / BLOCK * BLOCK;
+        size_t end = (at + bad->size + SEGMENT_BLOCK - 1) / SEGMENT_BLOCK * SEGMENT_BLOCK;
 
         if (end < len && !all_zero(data + end, len - end)) {
             out->tail = SEGMENT_DAMAGED;
@@ -226,37 +226,38 @@ static void judge_tail(const uint8_t *data, size_t len, size_t at, enum batch_st
     }
 }
 
-static int tell_batch(const uint8_t *p, const struct batch *b, segment_entry_cb cb, void *data)
+/* Moves `*batch`, which is sound, to the next one. */
+static int tell_batch(const uint8_t **batch, segment_entry_cb cb, void *data)
 {
-    const uint8_t *bytes = p + 16 + 16 * b->n;
+    const uint64_t n = le64_get(*batch + 8);
+    const uint8_t *p = *batch, *bytes = p + 16 + 16 * n;
     int err = 0;
 
-    for (uint64_t i = 0; !err && i < b->n; i++) {
+    for (uint64_t i = 0; !err && i < n; i++) {
         const uint8_t *head = p + 16 + 16 * i;
-        struct segment_entry e = {.term = le64_get(head), .command = head[8] == TYPE_COMMAND, .data = {bytes, le32_get(head + 12)}};
+        struct segment_entry e = {.term = le64_get(head), .type = head[8], .data = {bytes, le32_get(head + 12)}};
 
         err = cb(data, &e);
-        bytes += (e.data.len + 7) & ~(size_t)7;
+        bytes += padded(e.data.len);
     }
+    *batch = bytes;
     return err;
 }
 
 static int tell_entries(const uint8_t *data, const struct segment_scan *s, segment_entry_cb cb, void *arg)
 {
-    struct batch b;
     int err = 0;
 
-    for (size_t at = HEAD; !err && at < s->used_bytes; at += b.size) {
-        (void)read_batch(data + at, s->used_bytes - at, NULL, &b); /* it is sound */
-        err = tell_batch(data + at, &b, cb, arg);
-    }
+    if (s->n_entries)
+        for (const uint8_t *batch = data + SEGMENT_HEAD_BYTES; !err && batch < data + s->used_bytes;)
+            err = tell_batch(&batch, cb, arg);
     return err ? err : cb(arg, NULL);
 }
 
 static void scan_content(const struct segment_file *file, const uint8_t *data, size_t len, const uint8_t *cluster_id,
                          struct segment_scan *out)
 {
-    size_t at = HEAD;
+    size_t at = SEGMENT_HEAD_BYTES;
     struct batch b;
     enum batch_state state;
 
@@ -265,7 +266,7 @@ static void scan_content(const struct segment_file *file, const uint8_t *data, s
         out->tail = SEGMENT_ZEROS; /* allocated, not used yet */
         return;
     }
-    if (len < HEAD || le64_get(data) != FORMAT) {
+    if (len < SEGMENT_HEAD_BYTES || le64_get(data) != FORMAT) {
         if (file->kind == SEGMENT_OPEN) /* without any sound batch it was unused, or its first write tore */
             judge_tail(data, len, 0, BATCH_BAD, NULL, NULL, out);
         if (out->tail == SEGMENT_TORN)
@@ -346,10 +347,10 @@ int segment_scan(const char *raft_dir, const struct segment_file *file, const ui
 static int read_metadata(const char *raft_dir, const char *name, struct segment_metadata *m, struct buf *why)
 {
     struct buf text = {0};
-    int err = read_file(raft_dir, name, METADATA_SIZE, &text);
+    int err = read_file(raft_dir, name, SEGMENT_METADATA_BYTES, &text);
 
     memset(m, 0, sizeof *m);
-    if (err == QE_NOENT || (!err && text.len < METADATA_SIZE)) { /* short: a crash while it was first made */
+    if (err == QE_NOENT || (!err && text.len < SEGMENT_METADATA_BYTES)) { /* short: a crash while it was first made */
         buf_fini(&text);
         return 0;
     }
@@ -395,8 +396,9 @@ int segment_metadata(const char *raft_dir, struct segment_metadata m[2], struct 
     return QE_CORRUPT;
 }
 
-int segment_snapshot(const char *raft_dir, const struct segment_file *meta, struct marker *out, struct buf *why)
+int segment_read_marker(const char *raft_dir, const struct segment_file *meta, struct segment_marker *out, struct buf *why)
 {
+    struct marker m;
     struct buf head = {0}, data = {0};
     char name[sizeof meta->name];
     int err = read_file(raft_dir, meta->name, 1 << 20, &head);
@@ -416,9 +418,16 @@ int segment_snapshot(const char *raft_dir, const struct segment_file *meta, stru
         err = read_file(raft_dir, name, 1 << 20, &data);
     if (err == QE_NOENT)
         goto out;
-    if (!err && (marker_decode(data.data, data.len, out) || out->index != meta->first || out->term != meta->term)) {
+    if (!err && (marker_decode(data.data, data.len, &m) || m.index != meta->first || m.term != meta->term)) {
         buf_printf(why, "\"%s/%s\" is damaged", raft_dir, name);
         err = QE_CORRUPT;
+    }
+    if (!err) {
+        *out = (struct segment_marker){.index = m.index, .term = m.term, .configuration_index = le64_get(head.data + 16)};
+        memcpy(out->data, data.data, sizeof out->data);
+        head.len -= 32;
+        memmove(head.data, head.data + 32, head.len);
+        buf_move(&out->configuration, &head);
     }
     if (err && why->len == 0)
         buf_printf(why, "cannot read \"%s/%s\": %s", raft_dir, name, qfs_strerror(err));
@@ -426,4 +435,71 @@ out:
     buf_fini(&head);
     buf_fini(&data);
     return err;
+}
+
+int segment_snapshot(const char *raft_dir, const struct segment_file *meta, struct marker *out, struct buf *why)
+{
+    struct segment_marker m = {0};
+    const int err = segment_read_marker(raft_dir, meta, &m, why);
+
+    buf_fini(&m.configuration);
+    return err ? err : marker_decode(m.data, sizeof m.data, out);
+}
+
+/* ---- Encoding ------------------------------------------------------------------------------------------------------------ */
+
+void segment_encode_head(uint8_t out[SEGMENT_HEAD_BYTES])
+{
+    le64_put(out, FORMAT);
+}
+
+size_t segment_batch_bytes(const struct segment_entry *entries, size_t n)
+{
+    size_t bytes = 16 + 16 * n;
+
+    for (size_t i = 0; i < n; i++)
+        bytes += padded(entries[i].data.len);
+    return bytes;
+}
+
+void segment_encode_batch(const struct segment_entry *entries, size_t n, uint8_t *out)
+{
+    uint8_t *const data = out + 16 + 16 * n;
+    size_t at = 0;
+
+    invariant(n > 0 && n <= ENTRIES_MAX);
+    le64_put(out + 8, n);
+    for (size_t i = 0; i < n; i++) {
+        const size_t len = entries[i].data.len;
+        uint8_t *head = out + 16 + 16 * i;
+
+        le64_put(head, entries[i].term);
+        le32_put(head + 8, entries[i].type);
+        le32_put(head + 12, (uint32_t)len);
+        if (len)
+            memcpy(data + at, entries[i].data.data, len);
+        memset(data + at + len, 0, padded(len) - len);
+        at += padded(len);
+    }
+    le32_put(out, segment_crc32(out + 8, 8 + 16 * n, 0));
+    le32_put(out + 4, segment_crc32(data, at, 0));
+}
+
+void segment_encode_metadata(const struct segment_metadata *m, uint8_t out[SEGMENT_METADATA_BYTES])
+{
+    le64_put(out, FORMAT);
+    le64_put(out + 8, m->version);
+    le64_put(out + 16, m->term);
+    le64_put(out + 24, m->vote);
+}
+
+int segment_encode_marker(const struct segment_marker *m, struct buf *meta)
+{
+    if (buf_write_at(meta, 32, m->configuration.data, m->configuration.len))
+        return QE_NOMEM;
+    le64_put(meta->data, FORMAT);
+    le64_put(meta->data + 16, m->configuration_index);
+    le64_put(meta->data + 24, m->configuration.len);
+    le64_put(meta->data + 8, segment_crc32(meta->data + 16, meta->len - 16, 0));
+    return 0;
 }

@@ -1,4 +1,4 @@
-/* segment: reads libraft's files in DIR/raft without libraft, to find damage that libraft would cut away silently, and to report.
+/* segment: the format of the files in DIR/raft. It is that of libraft 0.15, which reads them in releases up to 0.6.0.
  *
  * A closed segment is named FIRST-LAST (indexes, 16 digits), an open one open-N. Both begin with the format (1) in 8 bytes; then
  * come batches, one for each write; an open segment ends in the zero bytes it was allocated with. All numbers little endian:
@@ -15,14 +15,24 @@
 #ifndef QFS_REPLICA_SEGMENT_H
 #define QFS_REPLICA_SEGMENT_H
 
+#include <inttypes.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
+#include "replica/dir/marker.h"
 #include "store/base/buf.h"
 #include "store/store.h"
 
-enum { SEGMENT_ALLOCATED_BYTES = 8 << 20 }; /* an open segment has that size before its first write */
+enum {
+    SEGMENT_ALLOCATED_BYTES = 8 << 20, /* an open segment has that size before its first write */
+    SEGMENT_BLOCK = 4096,              /* a write has whole blocks, padded with zero bytes */
+    SEGMENT_HEAD_BYTES = 8,            /* the format number */
+    SEGMENT_METADATA_BYTES = 32,
+};
+#define SEGMENT_OPEN_NAME "open-%" PRIu64
+#define SEGMENT_CLOSED_NAME "%016" PRIu64 "-%016" PRIu64
+#define SEGMENT_MARKER_NAME "snapshot-%" PRIu64 "-%" PRIu64 "-%" PRIu64
 
 uint32_t segment_crc32(const void *data, size_t len, uint32_t start);
 
@@ -35,7 +45,7 @@ struct segment_file {
     uint64_t term;        /* SNAPSHOT_META */
 };
 
-/* The files of raft/ in libraft's order: closed segments by index, open ones by counter,
+/* The files of raft/ in order: closed segments by index, open ones by counter,
  * snapshots. Free with free(). */
 int segment_list(const char *raft_dir, struct segment_file **out, size_t *n, struct buf *why);
 
@@ -59,9 +69,11 @@ struct segment_scan {
  * with a bad sector; QE_IO, QE_NOMEM when it cannot be read for another reason. */
 int segment_scan(const char *raft_dir, const struct segment_file *file, const uint8_t *cluster_id, struct segment_scan *out);
 
+enum { SEGMENT_COMMAND = 1, SEGMENT_BARRIER, SEGMENT_CHANGE /* of the configuration */ };
+
 struct segment_entry {
     uint64_t term;
-    bool command;                    /* else a barrier or a change of the configuration */
+    uint8_t type;
     struct store_bytes data;         /* borrowed until the callback was told of the end of the segment */
 };
 /* The same, and hands each entry of the sound batches to the callback, in order, and after the
@@ -79,11 +91,25 @@ struct segment_metadata {
 int segment_metadata(const char *raft_dir, struct segment_metadata m[2], struct buf *why);
 
 /* Reads a snapshot's two files. QE_CORRUPT with a sentence; QE_NOENT: a crash came between the
- * two, libraft does not use it. */
-struct marker;
+ * two, so it does not count. */
 int segment_snapshot(const char *raft_dir, const struct segment_file *meta, struct marker *out, struct buf *why);
 
-/* examine.c. Before libraft opens the directory: repairs what a crash has left, and removes damaged
+struct segment_marker { /* all that these two files say */
+    uint64_t index, term, configuration_index;
+    struct buf configuration; /* owned; as libraft encodes it */
+    uint8_t data[MARKER_SIZE];
+};
+/* Errors are as above, and leave `out` as it was. */
+int segment_read_marker(const char *raft_dir, const struct segment_file *meta, struct segment_marker *out, struct buf *why);
+
+/* The bytes that log_files.c writes. */
+void segment_encode_head(uint8_t out[SEGMENT_HEAD_BYTES]);
+size_t segment_batch_bytes(const struct segment_entry *entries, size_t n);
+void segment_encode_batch(const struct segment_entry *entries, size_t n, uint8_t *out);
+void segment_encode_metadata(const struct segment_metadata *m, uint8_t out[SEGMENT_METADATA_BYTES]);
+int segment_encode_marker(const struct segment_marker *m, struct buf *meta); /* into an empty buffer */
+
+/* examine.c. Before the log is loaded: repairs what a crash has left, and removes damaged
  * files that the log does not need. `position` is that of the database, or NULL. QE_CORRUPT with a
  * sentence: the log is damaged or does not fit the database, and no file was changed. */
 int segment_examine(const char *raft_dir, const uint8_t *cluster_id, const struct store_position *position, struct buf *why);

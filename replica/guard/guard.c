@@ -2,14 +2,12 @@
  *
  * Here are the rules between libraft and the disk; those between members are in guard_peer.c and guard_elect.c.
  *
- *   guard_load      one buffer for each entry read from disk
+ *   guard_load      the entries and the marker belong to this cluster and its database
  *   guard_start     comparison of the log with the database; a sole voter begins a new term
  *   guard_append    the first failed write stops the member
- *   truncation_failed   a truncation that failed without a word stops the member
- *   guard_truncate, guard_put, guard_set_term, guard_set_vote    likewise; truncations and snapshots are kept apart
+ *   guard_truncate, guard_put, guard_set_term, guard_set_vote    likewise
  *   late_write      a write that others have overtaken is not counted twice
  *   fix_configuration   a snapshot holds the configuration that was committed, not one that is under way
- *   guard_close     closed is closed once
  *   guard_tick      RAFT_UNAVAILABLE, libraft's silent end, stops the member
  *   guard_marker_*  marker snapshots are triggered by bytes, which libraft does not count
  */
@@ -26,10 +24,9 @@
 #include "replica/guard/guard_peer.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
-#include "store/base/fds.h"
 
 enum {
-    TRAILING_MIN = 16,        /* entries kept below a marker, unless it is forced; never 0, which means "install" to raft_uv */
+    TRAILING_MIN = 16,        /* entries kept below a marker, unless it is forced; never 0, which means "install" */
     HURRY_DIVISOR = 2,        /* when the disk is low markers come after so small a part of the log */
     TRAILING_DIVISOR = 8,     /* of the marker's bytes are kept for followers that are a little behind */
     NEVER = UINT_MAX,         /* a threshold that is not reached */
@@ -43,22 +40,9 @@ static struct guard *guard_of(struct raft_io *io)
     return raft->data;
 }
 
-/* libraft knows only ENOSPC of an allocation. Other messages end with the negative errno. */
-static bool is_disk_full(const struct guard *g, int status)
+static const char *cause_of(int status)
 {
-    const char *number = strrchr(g->raft->io->errmsg, ' ');
-
-    return status == RAFT_NOSPACE || (number && fds_is_full((int)-strtol(number, NULL, 10)));
-}
-
-/* libraft keeps the cause of a snapshot's failed write to itself. */
-static const char *cause_of(const struct guard *g, int status)
-{
-    if (is_disk_full(g, status))
-        return "no space left; " DIR_REMEDY_ROOM;
-    if (status == RAFT_IOERR && !g->raft->io->errmsg[0])
-        return "I/O error, or no space left on the disk or in its quota";
-    return raft_strerror(status);
+    return status == RAFT_NOSPACE ? "no space left; " DIR_REMEDY_ROOM : raft_strerror(status);
 }
 
 /* After a failed write nobody knows what the disk holds: libraft would go on with a log in
@@ -70,48 +54,24 @@ static int guard_fail(struct guard *g, const char *what, int status)
 
     if (!g->failed && rule(g, GUARD_FAIL_STOP)) {
         g->failed = true;
-        snprintf(text, sizeof text, "%s failed: %s%s%s", what, cause_of(g, status), g->raft->io->errmsg[0] ? ": " : "", g->raft->io->errmsg);
+        snprintf(text, sizeof text, "%s failed: %s%s%s", what, cause_of(status), g->raft->io->errmsg[0] ? ": " : "", g->raft->io->errmsg);
         g->hooks.fail(g->hooks.data, text);
     }
     return status;
 }
 
-/* ---- Loading ------------------------------------------------------------------------------------------------------------- */
-
-/* libraft loads a segment into one buffer that its entries share, and frees it when no entry of
- * the log uses it, although writes and sends may still refer to it. With a buffer of its own
- * each entry is counted rightly. */
-static int split_batches(struct raft_entry *entries, size_t n)
+void guard_disk_failed(struct raft_io *io, const char *what, int status)
 {
-    for (size_t i = 0; i < n; i++) {
-        struct raft_entry *e = &entries[i];
-        void *copy = NULL, *batch = e->batch;
-
-        if (!batch)
-            continue;
-        if (e->buf.len > 0) {
-            copy = raft_malloc(e->buf.len);
-            if (!copy)
-                return RAFT_NOMEM;
-            memcpy(copy, e->buf.base, e->buf.len);
-        }
-        e->buf.base = copy;
-        e->batch = NULL;
-        if (i + 1 == n || entries[i + 1].batch != batch)
-            raft_free(batch);
-    }
-    return 0;
+    guard_fail(guard_of(io), what, status);
 }
+
+/* ---- Loading ------------------------------------------------------------------------------------------------------------- */
 
 /* Frees what a load gave and libraft will not see. */
 static void drop_entries(struct raft_entry *entries, size_t n)
 {
-    for (size_t i = 0; i < n; i++) {
-        if (!entries[i].batch)
-            raft_free(entries[i].buf.base);
-        else if (i + 1 == n || entries[i + 1].batch != entries[i].batch)
-            raft_free(entries[i].batch);
-    }
+    for (size_t i = 0; i < n; i++)
+        raft_free(entries[i].buf.base);
     raft_free(entries);
 }
 
@@ -174,10 +134,7 @@ static int guard_load(struct raft_io *io, raft_term *term, raft_id *voted_for, s
 
     if (rv)
         return rv;
-    if (rule(g, GUARD_UNBATCH))
-        rv = split_batches(*entries, *n_entries);
-    if (!rv)
-        rv = check_snapshot(g, *snapshot);
+    rv = check_snapshot(g, *snapshot);
     if (!rv)
         rv = check_entries(g, *entries, *n_entries, *start_index);
     if (!rv && *snapshot)
@@ -280,7 +237,7 @@ static void guard_tick(struct raft_io *io)
 {
     struct guard *g = guard_of(io);
 
-    if (g->failed || g->close_cb) /* raft_uv ticks on while the connections close, which waits for the resolver */
+    if (g->failed || g->raft->close_cb) /* the timer runs on while the connections close, which waits for the resolver */
         return;
     guard_peer_tick(g);
     g->tick(io);
@@ -356,26 +313,6 @@ static void late_write(struct guard *g, const struct guard_write *w)
         g->raft->last_stored -= counted - stored; /* may go below 0 for a moment: it is unsigned, libraft adds `counted` */
 }
 
-static void put_now(struct guard *g);
-
-/* raft_uv does not say that a truncation failed: it goes on, with the old entries in one file
- * and the new ones in the next, and a later start takes them all, one behind the other. So what
- * was written behind it is not acknowledged before the files were looked at. */
-static bool truncation_failed(const struct guard *g, const struct guard_write *w)
-{
-    return g->truncating && w->behind_truncation && g->hooks.truncated && !g->hooks.truncated(g->hooks.data, g->truncated_at);
-}
-
-/* A write that was submitted behind the truncation is on disk, so the truncation is, too. */
-static void end_truncation(struct guard *g, const struct guard_write *w)
-{
-    if (!g->truncating || !w->behind_truncation)
-        return;
-    g->truncating = false;
-    if (g->waiting_put)
-        put_now(g);
-}
-
 static void guard_append_cb(struct raft_io_append *req, int status)
 {
     struct guard_write *w = req->data;
@@ -390,11 +327,6 @@ static void guard_append_cb(struct raft_io_append *req, int status)
         free(w);
         return;
     }
-    if (!g->failed && status == 0 && truncation_failed(g, w)) {
-        guard_fail(g, "truncating the log", RAFT_IOERR);
-        free(w);
-        return;
-    }
     if (!g->failed) {
         g->log_bytes += w->bytes;
         g->hooks.written(g->hooks.data, clock_boottime_ns() - w->started_ns);
@@ -403,8 +335,6 @@ static void guard_append_cb(struct raft_io_append *req, int status)
         w->cb(w->inner, status);
         if (installing && rule(g, GUARD_LATE_WRITE))
             g->raft->last_stored = 0; /* a snapshot is replacing the whole log: nothing that was in it counts */
-        if (status == 0)
-            end_truncation(g, w);
         if (status == 0)
             guard_peer_stored(g);
         if (status != RAFT_CANCELED)
@@ -426,8 +356,7 @@ static int guard_append(struct raft_io *io, struct raft_io_append *req, const st
     if (!w)
         return guard_fail(g, "writing the log", RAFT_NOMEM);
     *w = (struct guard_write){.req.data = w, .inner = req, .cb = cb, .guard = g, .started_ns = clock_boottime_ns(), .n = n,
-                              .entries = entries, .first = raft_last_index(g->raft) + 1 - n, .cut = UINT64_MAX,
-                              .behind_truncation = g->truncating, .next = g->writes};
+                              .entries = entries, .first = raft_last_index(g->raft) + 1 - n, .cut = UINT64_MAX, .next = g->writes};
     for (unsigned i = 0; i < n; i++)
         w->bytes += entries[i].buf.len;
     g->writes = w;
@@ -455,9 +384,6 @@ static bool refuses_to_forget(struct guard *g, raft_index index)
     return true;
 }
 
-/* raft_uv loses a truncation that meets a snapshot under way: the disk would keep what the log
- * in memory no longer has. spare_marker keeps the two apart. Should they meet all the same, to
- * stop is clean, since nothing behind the truncation has been written. */
 static int guard_truncate(struct raft_io *io, raft_index index)
 {
     struct guard *g = guard_of(io);
@@ -465,13 +391,7 @@ static int guard_truncate(struct raft_io *io, raft_index index)
 
     if (g->failed || refuses_to_forget(g, index))
         return RAFT_IOERR;
-    if (g->snapshotting && !g->waiting_put && rule(g, GUARD_TRUNCATE))
-        return guard_fail(g, "truncating the log during a snapshot", RAFT_BUSY);
     overtake_writes(g, index);
-    g->truncating = rule(g, GUARD_TRUNCATE);
-    g->truncated_at = index;
-    for (struct guard_write *w = g->writes; w; w = w->next)
-        w->behind_truncation = false;
     rv = g->saved.truncate(io, index);
     return rv ? guard_fail(g, "truncating the log", rv) : 0;
 }
@@ -499,7 +419,7 @@ static int guard_set_vote(struct raft_io *io, raft_id id)
     return rule(g, GUARD_FAIL_STOP) ? 0 : rv;
 }
 
-/* A failure in the middle may have left libraft's files half removed; libraft itself would only
+/* A failure in the middle may have left the log's files half removed; libraft itself would only
  * try again later. */
 static void guard_put_cb(struct raft_io_snapshot_put *req, int status)
 {
@@ -543,18 +463,6 @@ static int fix_configuration(struct guard *g, unsigned trailing, const struct ra
     return guard_base_set(g, &snapshot->configuration, snapshot->configuration_index);
 }
 
-/* A put that had to wait. libraft hears of a failure through the callback. */
-static void put_now(struct guard *g)
-{
-    const struct raft_snapshot *snapshot = g->waiting_put;
-    int rv;
-
-    g->waiting_put = NULL;
-    rv = g->saved.snapshot_put(g->raft->io, g->trailing, &g->own_put, snapshot, guard_put_cb);
-    if (rv)
-        guard_put_cb(&g->own_put, rv);
-}
-
 static int guard_put(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *req, const struct raft_snapshot *snapshot,
                      raft_io_snapshot_put_cb cb)
 {
@@ -576,11 +484,6 @@ static int guard_put(struct raft_io *io, unsigned trailing, struct raft_io_snaps
         overtake_writes(g, 0);
         g->raft->configuration_uncommitted_index = 0; /* libraft would wait for that entry for ever */
     }
-    if (g->truncating && rule(g, GUARD_TRUNCATE)) {
-        g->trailing = trailing;
-        g->waiting_put = snapshot;
-        return 0;
-    }
     rv = g->saved.snapshot_put(io, trailing, &g->own_put, snapshot, guard_put_cb);
     if (rv) {
         g->snapshotting = false;
@@ -595,27 +498,6 @@ static int guard_send(struct raft_io *io, struct raft_io_send *req, const struct
     struct guard *g = guard_of(io);
 
     return guard_peer_send(g, req, message, cb);
-}
-
-/* raft_uv says that it is closed each time something of its own ends and nothing else is left,
- * which can be twice, when the writer of a segment closes last. libraft would free its memory
- * twice. */
-static void guard_close_cb(struct raft_io *io)
-{
-    struct guard *g = guard_of(io);
-
-    if (g->closed)
-        return;
-    g->closed = true;
-    g->close_cb(io);
-}
-
-static void guard_close(struct raft_io *io, raft_io_close_cb cb)
-{
-    struct guard *g = guard_of(io);
-
-    g->close_cb = cb;
-    g->saved.close(io, guard_close_cb);
 }
 
 /* ---- Markers ------------------------------------------------------------------------------------------------------------- */
@@ -692,7 +574,6 @@ void guard_install(struct guard *g, struct raft *raft, struct raft_io *io, const
     if (g->message_entries == 0)
         g->message_entries = GUARD_MESSAGE_ENTRIES;
     raft->data = g;
-    io->version = 2; /* raft_uv has async_work but says 1 */
     io->load = guard_load;
     io->start = guard_start;
     io->append = guard_append;
@@ -701,7 +582,6 @@ void guard_install(struct guard *g, struct raft *raft, struct raft_io *io, const
     io->set_term = guard_set_term;
     io->set_vote = guard_set_vote;
     io->send = guard_send;
-    io->close = guard_close;
 }
 
 void guard_configure(struct guard *g, unsigned election_ms, unsigned heartbeat_ms)

@@ -5,7 +5,7 @@
  * others call its public functions: guard.c has the rules between libraft and the disk,
  * guard_peer.c those between members, guard_elect.c those of elections,
  * guard_glance.c only looks. Each rule is one function, with
- * its reason. The guard is put between libraft and raft_uv after raft_uv_init and before
+ * its reason. The guard is put between libraft and log_io after log_io_init and before
  * raft_init.
  *
  * Everything here belongs to the raft loop. */
@@ -13,7 +13,6 @@
 #define QFS_REPLICA_GUARD_H
 
 #include <raft.h>
-#include <raft/uv.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -37,13 +36,11 @@ enum guard_rule {
     GUARD_BARRIER = 1 << 4,       /* a new leader appends an entry of its own term */
     GUARD_PATIENCE = 1 << 5,      /* no candidacy while writes or an install are under way */
     GUARD_ONE_VOTE = 1 << 6,      /* one vote in a term, even during a transfer */
-    GUARD_TRUNCATE = 1 << 7,      /* a truncation and a snapshot never meet */
     GUARD_LATE_WRITE = 1 << 8,    /* a write counts only for entries that were not replaced meanwhile */
     GUARD_CONFIGURATION = 1 << 9, /* a configuration that was not committed is undone with its entry */
     GUARD_PROBE = 1 << 10,        /* a member that was away is asked where it stands */
     GUARD_NUDGE = 1 << 11,        /* followers hear of a commit at once */
     GUARD_FAIL_STOP = 1 << 12,    /* the first failed write stops the member */
-    GUARD_UNBATCH = 1 << 13,      /* one buffer for each entry read from disk */
     GUARD_NEW_TERM = 1 << 14,     /* a sole voter begins a new term */
     GUARD_INSTALL = 1 << 15,      /* a snapshot replaces a log that differs from it, whatever its terms */
     GUARD_VOTER = 1 << 16,        /* votes are given whatever the voter's own configuration says */
@@ -66,9 +63,6 @@ struct guard_hooks { /* how the guard speaks to the member */
     void (*install)(void *data, raft_id leader, const struct raft_install_snapshot *snapshot);
     /* Too much is committed and not applied: no more entries are taken. NULL: never. */
     bool (*full)(void *data);
-    /* The log was truncated at `index`, and something was written behind that: whether the files
-     * agree. NULL: not asked. */
-    bool (*truncated)(void *data, uint64_t index);
     void (*step)(void *data);                   /* libraft has done something: role, term, indexes may be others. May be NULL */
     /* For read leases (fresh.h). All NULL: there are none. */
     void (*heard)(void *data, raft_id leader, const struct raft_append_entries *ae); /* that leader has these entries, whatever becomes of them */
@@ -92,7 +86,7 @@ struct guard {
     bool awaits_store;                 /* nothing is applied until another database has come, so this one may be older than the log */
     unsigned off;                      /* tests only: enum guard_rule that are switched off */
     unsigned message_entries;          /* GUARD_MESSAGE_ENTRIES, or a test's */
-    struct raft_io saved;              /* raft_uv's own functions */
+    struct raft_io saved;              /* log_io's own functions */
 
     /* Raft loop. */
     raft_io_tick_cb tick;              /* libraft's */
@@ -129,16 +123,10 @@ struct guard {
     uint64_t passing_term;             /* true term of a snapshot that is just being handed to libraft with another; 0: none */
     struct raft_configuration base;    /* the configuration at `base_index`, when the log does not hold its entry */
     uint64_t base_index;               /* 0: none */
-    bool truncating;                   /* a truncation, and no write that was submitted behind it is complete */
-    uint64_t truncated_at;             /* its index */
-    unsigned trailing;                 /* of a put that waits for `truncating` to end */
-    const struct raft_snapshot *waiting_put; /* its snapshot; NULL: none waits */
     bool snapshotting;                 /* a snapshot is being written */
     struct raft_io_snapshot_put *put;  /* libraft's request for it */
     raft_io_snapshot_put_cb put_cb;    /* and its callback */
-    struct raft_io_snapshot_put own_put; /* ours, handed to raft_uv */
-    raft_io_close_cb close_cb;         /* libraft's */
-    bool closed;                       /* it has been called */
+    struct raft_io_snapshot_put own_put; /* ours, handed to log_io */
     uint64_t log_bytes;                /* payload bytes of entries since the last snapshot */
     uint64_t marker_bytes;             /* a marker snapshot is due above it */
     bool hurry;                        /* the disk is low: above half of it */
@@ -150,11 +138,12 @@ struct guard {
     struct buf why;                    /* the sentence of a refused start */
 };
 
-/* Decorates `io`, which raft_uv_init (or a test) has filled. */
+/* Decorates `io`, which log_io_init (or a test) has filled. */
 void guard_install(struct guard *g, struct raft *raft, struct raft_io *io, const struct guard_hooks *hooks);
 /* After raft_init: the settings that we never leave to libraft's defaults. */
 void guard_configure(struct guard *g, unsigned election_ms, unsigned heartbeat_ms);
 void guard_fini(struct guard *g);
+void guard_disk_failed(struct raft_io *io, const char *what, int status); /* stops the member */
 
 const struct raft_entry *guard_entry_at(const struct guard *g, uint64_t index); /* NULL: not in the log */
 uint64_t guard_log_offset(const struct guard *g);                /* the log has all entries after this index */

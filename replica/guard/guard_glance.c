@@ -1,10 +1,6 @@
 /* Glances into libraft's log and configuration: part of the guard, and changes nothing in libraft. */
-#include <string.h>
-
+#include "replica/dir/log_io.h"
 #include "replica/guard/guard_peer.h"
-#include "store/base/le.h"
-
-enum { CONFIGURATION_FORMAT = 1, CONFIGURATION_HEAD = 1 + 8 }; /* libraft's encoding: format, count, then id, address, role of each */
 
 const struct raft_entry *guard_entry_at(const struct guard *g, uint64_t index)
 {
@@ -43,31 +39,6 @@ bool guard_install_busy(const struct guard *g)
     return g->raft->last_stored == 0 && g->raft->snapshot.put.data != NULL;
 }
 
-static int decode(const struct raft_buffer *buf, struct raft_configuration *out)
-{
-    const uint8_t *p = buf->base, *end = p + buf->len;
-    int rv = 0;
-
-    raft_configuration_init(out);
-    if (buf->len < CONFIGURATION_HEAD || p[0] != CONFIGURATION_FORMAT)
-        return RAFT_MALFORMED;
-    p += 1;
-    uint64_t n = le64_get(p);
-    p += 8;
-    for (uint64_t i = 0; i < n && rv == 0; i++) {
-        const uint8_t *address = p + 8, *nul = end - p > 8 ? memchr(address, '\0', (size_t)(end - address)) : NULL;
-
-        if (!nul || nul + 1 == end)
-            rv = RAFT_MALFORMED;
-        else
-            rv = raft_configuration_add(out, le64_get(p), (const char *)address, nul[1]);
-        p = nul ? nul + 2 : end;
-    }
-    if (rv)
-        raft_configuration_close(out);
-    return rv;
-}
-
 static int copy(const struct raft_configuration *conf, struct raft_configuration *out)
 {
     int rv = 0;
@@ -89,7 +60,7 @@ int guard_configuration_at(const struct guard *g, uint64_t index, struct raft_co
         if (e->type != RAFT_CHANGE)
             continue;
         *out_index = i;
-        return decode(&e->buf, out);
+        return log_io_decode_configuration(&e->buf, out);
     }
     *out_index = g->base_index;
     return copy(&g->base, out);
@@ -207,7 +178,7 @@ uint64_t guard_stored(const struct guard *g)
 
 bool guard_may_snapshot(const struct guard *g)
 {
-    return !g->truncating && !g->holding;
+    return !g->holding;
 }
 
 bool guard_settled(const struct guard *g)

@@ -3,7 +3,6 @@
  * Received, before libraft sees it:
  *   trim             entries that our snapshot covers are cut off
  *   take_no_more     no entries while too many wait to be applied
- *   spare_marker     no entries that would truncate the log while a marker is being written
  *   cap_commit       no commit beyond what the message itself has compared
  *   undo_configuration   a configuration whose entry is replaced
  *   verify           remembers how far our log is the leader's
@@ -25,7 +24,7 @@
 enum { PROGRESS_PROBE = 0, PROGRESS_PIPELINE = 1, PROGRESS_SNAPSHOT = 2 }; /* libraft's raft_progress.state */
 
 struct guard_send { /* an AppendEntries on its way out */
-    struct raft_io_send req;    /* raft_uv's view */
+    struct raft_io_send req;    /* the network's view */
     struct raft_io_send *inner; /* libraft's request; NULL: the message is our own */
     raft_io_send_cb cb;         /* libraft's callback */
     struct guard *guard;
@@ -100,14 +99,6 @@ static uint64_t first_replaced(const struct guard *g, const struct raft_append_e
     return 0;
 }
 
-/* raft_uv loses a truncation while it writes a snapshot. So a message that needs one counts as a
- * heartbeat for that time. The leader sends its entries again, as after take_no_more. */
-static void spare_marker(struct guard *g, struct raft_append_entries *ae)
-{
-    if (rule(g, GUARD_TRUNCATE) && g->snapshotting && !g->waiting_put && first_replaced(g, ae))
-        cut_all(ae);
-}
-
 /* libraft commits min(leader's commit, its own last entry), but the last entries may be left
  * over from another leader. (Raft, figure 2: commitIndex = min(leaderCommit, index of last new
  * entry).) */
@@ -177,7 +168,6 @@ static bool recv_append_entries(struct guard *g, raft_id leader, struct raft_app
         g->leader_commit = ae->leader_commit;
     trim(g, ae);
     take_no_more(g, ae);
-    spare_marker(g, ae);
     cap_commit(g, ae);
     if (undo_configuration(g, ae)) {
         g->failed = true;

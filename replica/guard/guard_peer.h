@@ -5,7 +5,7 @@
 #include "replica/guard/guard.h"
 
 struct guard_write { /* one append under way */
-    struct raft_io_append req;        /* raft_uv's view */
+    struct raft_io_append req;        /* log_io's view */
     struct raft_io_append *inner;     /* libraft's request */
     raft_io_append_cb cb;             /* libraft's callback */
     struct guard *guard;
@@ -14,7 +14,6 @@ struct guard_write { /* one append under way */
     uint64_t first;                   /* index of entries[0] */
     unsigned n;                       /* of entries */
     uint64_t cut;                     /* from this index on the log was truncated since; UINT64_MAX: it was not */
-    bool behind_truncation;           /* submitted after the newest truncation */
     int64_t started_ns;
     size_t bytes;                     /* of payload */
 };

@@ -17,10 +17,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "replica/dir/aio.h"
 #include "replica/join/init.h"
 #include "replica/dir/salvage.h"
-#include "replica/dir/transport.h"
+#include "replica/dir/log_io.h"
 #include "replica/member.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
@@ -56,18 +55,6 @@ int init_random(void *out, size_t len)
     return getrandom(out, len, 0) == (ssize_t)len ? 0 : QE_IO;
 }
 
-static void closed_cb(struct raft *raft)
-{
-    raft->data = NULL;
-}
-
-static void close_handle_cb(uv_handle_t *handle, void *arg)
-{
-    (void)arg;
-    if (!uv_is_closing(handle))
-        uv_close(handle, NULL);
-}
-
 /* All are voters. A server's address is the text of its id: real addresses are not raft's
  * business and may change. */
 static int configure(struct raft_configuration *conf, const struct store_initial *initial)
@@ -82,64 +69,21 @@ static int configure(struct raft_configuration *conf, const struct store_initial
     return rv;
 }
 
-/* A log without entries, for a member that gets them from the others, in the term that its database is of. */
-static int begin_empty(struct raft_io *io, uint64_t term)
-{
-    struct raft_snapshot *snapshot = NULL;
-    struct raft_entry *entries = NULL;
-    raft_term old;
-    raft_id voted;
-    raft_index start;
-    size_t n = 0;
-    int rv = io->load(io, &old, &voted, &snapshot, &start, &entries, &n);
-
-    if (!rv && (snapshot || n > 0))
-        rv = RAFT_CORRUPT; /* it was wiped just now */
-    return rv ? rv : io->set_term(io, term);
-}
-
-/* libraft writes the first term and, as entry 1, the configuration; without `initial` only the term. */
-static int bootstrap(const char *raft_dir, uint32_t member_id, const struct store_initial *initial, uint64_t term, struct buf *why)
+/* Entry 1 is the configuration. Without `initial` the log is empty, for a member that gets its entries
+ * from the others, and has the term that its database is of. */
+static int bootstrap(const char *raft_dir, const struct store_initial *initial, uint64_t term, struct buf *why)
 {
     struct raft_configuration conf;
-    struct raft_uv_transport transport;
-    struct raft_fsm fsm = {.version = 1};
-    struct raft_io io = {0};
-    struct raft raft = {0};
-    struct uv_loop_s uv;
-    char address[16];
-    int rv;
+    int err;
 
-    snprintf(address, sizeof address, "%" PRIu32, member_id);
+    if (!initial)
+        return log_io_create(raft_dir, term, NULL, why);
     raft_configuration_init(&conf);
-    if (uv_loop_init(&uv)) {
-        buf_printf(why, "cannot make a loop: out of memory or file descriptors");
-        return QE_NOMEM;
-    }
-    transport_init_alone(&transport);
-    rv = raft_uv_init(&io, &uv, raft_dir, &transport);
-    if (rv)
-        goto out_loop;
-    rv = raft_init(&raft, &io, &fsm, member_id, address);
-    if (rv)
-        goto out_io;
-    rv = initial ? configure(&conf, initial) : begin_empty(&io, term);
-    if (!rv && initial)
-        rv = raft_bootstrap(&raft, &conf);
-    raft_close(&raft, closed_cb);
-    uv_run(&uv, UV_RUN_DEFAULT);
-out_io:
-    if (rv)
-        buf_printf(why, "cannot write the log in \"%s\": %s%s", raft_dir, io.errmsg[0] ? io.errmsg : raft_strerror(rv), aio_advice(io.errmsg));
-    raft_uv_close(&io);
-out_loop:
-    if (rv && why->len == 0)
-        buf_printf(why, "cannot open \"%s\": %s", raft_dir, io.errmsg[0] ? io.errmsg : raft_strerror(rv));
-    uv_walk(&uv, close_handle_cb, NULL);
-    uv_run(&uv, UV_RUN_DEFAULT);
-    uv_loop_close(&uv);
+    err = configure(&conf, initial) ? QE_NOMEM : log_io_create(raft_dir, 1, &conf, why);
     raft_configuration_close(&conf);
-    return rv == 0 ? 0 : rv == RAFT_NOSPACE ? QE_DISKFULL : rv == RAFT_NOMEM ? QE_NOMEM : QE_IO;
+    if (err == QE_NOMEM)
+        buf_printf(why, "cannot write the log in \"%s\": out of memory", raft_dir);
+    return err;
 }
 
 int init_raft(const struct dir *d, const struct dir_identity *id, const struct store_initial *initial, uint64_t term, struct buf *why)
@@ -150,7 +94,7 @@ int init_raft(const struct dir *d, const struct dir_identity *id, const struct s
         buf_printf(why, "cannot make \"%s\": %s", d->raft, strerror(errno));
         return QE_IO;
     }
-    err = id->is_reader ? 0 : bootstrap(d->raft, id->member_id, initial, term, why);
+    err = id->is_reader ? 0 : bootstrap(d->raft, initial, term, why);
     if (!err)
         err = dir_identity_write(d, id, why);
     if (!err && dir_sync(d->path)) {

@@ -93,17 +93,6 @@ mounts_there() {
     is_healthy "$M1"
 }
 
-# bats test_tags=slow
-@test "a seccomp filter without io_setup: allow it" {
-    quorumfs init "$D1"
-    mkdir -p "$M1"
-    says 1 'allow io_setup in seccomp filters' within 30 lacking aio "$QUORUMFS" mount "$D1" "$M1" -f
-    printf '#!/bin/sh\nexec lacking ipv6 "%s" "$@"\n' "$QUORUMFS" >filtered
-    chmod 755 filtered
-    QUORUMFS=$S/filtered starts 1
-    write_on 1 f v
-}
-
 # ---- Other releases ----
 
 # bats test_tags=long

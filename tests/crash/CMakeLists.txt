@@ -9,7 +9,13 @@ add_test(NAME crash/cluster COMMAND ${QFS_ALONE} $<TARGET_FILE:cluster_kill> 12)
 set_tests_properties(crash/cluster PROPERTIES LABELS crash TIMEOUT 900)
 qfs_slow_tests(crash/cluster)
 
+# The log's writer alone; tests/power runs it too.
+add_executable(logscript logscript.c ../fault/replica/shim.c ../unit/replica/log_fixture.c)
+target_link_libraries(logscript PRIVATE qfs_replica PkgConfig::RAFT PkgConfig::LIBUV ${CMAKE_DL_LIBS})
+
 if(TARGET quorumfs)
+    qfs_bats_test(crash/log ${CMAKE_CURRENT_SOURCE_DIR}/log.bats crash 900)
+    qfs_bats_test(crash/mixed ${CMAKE_CURRENT_SOURCE_DIR}/mixed.bats crash 1800)
     qfs_bats_test(crash/refused ${CMAKE_CURRENT_SOURCE_DIR}/refused.bats crash 900)
     qfs_script_env(env)
     set(rounds 200)

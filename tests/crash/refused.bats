@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # A large command that is refused leaves a database that outlives kill -9.
+# bats file_tags=slow
 # shellcheck disable=SC2119 # members_start starts all
 load ../lib/harness
 load ../lib/cluster

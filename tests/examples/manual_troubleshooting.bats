@@ -134,16 +134,6 @@ find_old_release() {
 }
 
 # bats test_tags=slow
-@test "a member gets no AIO until the limit is raised" {
-    fake_sysctls fs/aio-max-nr=65536
-    types 'host1# quorumfs init /var/lib/quorumfs/q && mkdir /mnt/q' \
-        'host1# limit() { (($(sysctl -n fs.aio-max-nr) > 65536)) || echo lacking aio-events; }' \
-        'host1# quorumfs() { $(limit) env quorumfs "$@"; }' \
-        troubleshooting.md#a-message-names-aio-or-io_setup
-    write_greeting hello
-}
-
-# bats test_tags=slow
 @test "a removed member exits with status 3, and its machine joins again" {
     three_members
     types guide.md#remove-a-member 'host3# flock -w 60 /var/lib/quorumfs/q/lock true' \

@@ -2,7 +2,6 @@
  *
  *   ipv6         booted with ipv6.disable=1
  *   aio          built without CONFIG_AIO
- *   aio-events   fs.aio-max-nr is used up
  *   utimensat    a seccomp profile forbids it */
 #include <errno.h>
 #include <linux/filter.h>
@@ -22,7 +21,6 @@ static const struct feature {
 } features[] = {
     {"ipv6", SYS_socket, EAFNOSUPPORT, AF_INET6},
     {"aio", SYS_io_setup, ENOSYS, 0},
-    {"aio-events", SYS_io_setup, EAGAIN, 0},
     {"utimensat", SYS_utimensat, EPERM, 0},
 };
 
@@ -50,6 +48,6 @@ int main(int argc, char **argv)
             perror("lacking");
             return 2;
         }
-    fputs("usage: lacking ipv6|aio|aio-events|utimensat COMMAND...\n", stderr);
+    fputs("usage: lacking ipv6|aio|utimensat COMMAND...\n", stderr);
     return 2;
 }

@@ -112,7 +112,6 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     btrfs quota enable disk && btrfs qgroup limit 180M disk
     start_on_disk
     allow_log 'ballast|no space left|disk.* (is|nearly) full|is filling up|commit: |no session yet'
-    allow_log 'closed "open-[0-9]+": that had failed before' # the quota can refuse a segment's rename
     while put_large "f$n" 2>"$S/err"; do n=$((n + 1)); done
     grep -i 'no space left' "$S/err" "$MNT.log" || fail "$(cat "$S/err" "$MNT.log")"
     force_unmount "$MNT"

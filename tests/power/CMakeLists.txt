@@ -2,4 +2,5 @@
 if(TARGET quorumfs)
     qfs_bats_test(power/cuts ${CMAKE_CURRENT_SOURCE_DIR}/cuts.bats power 1200)
     qfs_bats_test(power/follow ${CMAKE_CURRENT_SOURCE_DIR}/follow.bats power 2400)
+    qfs_bats_test(power/log ${CMAKE_CURRENT_SOURCE_DIR}/log.bats power 1800)
 endif()

@@ -100,14 +100,21 @@ all_is_sound() {
     [ ! -e d1/backup.db ] || within 60 "$QUORUMFS" check d1/backup.db
 }
 
+survives_cut() { # survives_cut SEED
+    power_returns "$1"
+    within 60 ackwriter verify "$QFS_ROOT/m1" "$QFS_ROOT/cut/state"
+    all_is_sound
+    unplug
+}
+
+# The hunt also takes the way back to 0.6.0, in which libraft loads the log.
 survives_cuts() {
-    local round
+    local round old
+    ! in_hunt || old=$("$QFS_LIB/release.sh" 60e9f7e9)
     record_a_life
     for round in $(seq "${QFS_CUTS:-10}"); do
-        power_returns "$QFS_SEED.$round"
-        within 60 ackwriter verify "$QFS_ROOT/m1" "$QFS_ROOT/cut/state"
-        all_is_sound
-        unplug
+        survives_cut "$QFS_SEED.$round"
+        ! in_hunt || QUORUMFS=$old QFS_FAILPOINTS=0 survives_cut "$QFS_SEED.$round"
     done
 }
 

@@ -1,6 +1,5 @@
-/* A member's disk: writes take their time, in order; a crash keeps some of what is under way, in order. It behaves as libraft's own
- * files do: an entry goes to the index that follows the last one submitted, whatever libraft thinks it is; a truncation that is
- * submitted while a marker is being written is lost. */
+/* A member's disk: writes take their time, in order; a crash keeps some of what is under way, in order. It behaves as
+ * replica/dir/writer.h does: an entry goes to the index that follows the last one submitted, whatever libraft thinks it is. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -167,8 +166,6 @@ int disk_truncate(struct member *m, uint64_t index)
 
     m->disk.next_index = index;
     world_log(m, "disk: truncate at %" PRIu64, index);
-    if (m->disk.put)
-        return 0; /* lost */
     op = op_new(TRUNCATE);
     op->index = index;
     enqueue(m, op);
@@ -286,23 +283,14 @@ static struct raft_snapshot *snapshot_copy(const struct disk_snapshot *s)
     return out;
 }
 
-/* As libraft's files: entries that were read together share a buffer. */
 static struct raft_entry *entries_copy(const struct disk *d)
 {
     struct raft_entry *out = d->n ? raft_calloc(d->n, sizeof *out) : NULL;
 
-    for (size_t i = 0, end; i < d->n; i = end) {
-        size_t len = 0;
-        char *batch;
+    for (size_t i = 0; i < d->n; i++) {
+        const struct disk_entry *e = &d->log[i];
 
-        end = i + 8 < d->n ? i + 8 : d->n;
-        for (size_t j = i; j < end; j++)
-            len += d->log[j].len;
-        batch = raft_malloc(len ? len : 8);
-        for (size_t j = i, at = 0; j < end; at += d->log[j].len, j++) {
-            out[j] = (struct raft_entry){d->log[j].term, d->log[j].type, {batch + at, d->log[j].len}, batch};
-            memcpy(batch + at, d->log[j].data, d->log[j].len);
-        }
+        out[i] = (struct raft_entry){e->term, e->type, {memcpy(raft_malloc(e->len ? e->len : 1), e->data, e->len), e->len}, NULL};
     }
     return out;
 }

@@ -429,16 +429,6 @@ static bool absent_members_are_asked_first(void)
     return last_sent(RAFT_IO_APPEND_ENTRIES)->append_entries.prev_log_index == raft_last_index(m->raft);
 }
 
-/* libraft frees a buffer that entries share when none of them is in its log any more, whoever still uses it. */
-static bool loaded_entries_share_no_buffer(void)
-{
-    begin(1, 3, 1, (uint64_t[]){1, 1, 1}, 3);
-    for (size_t i = m->raft->log.front; i < m->raft->log.back; i++)
-        if (m->raft->log.entries[i].batch)
-            return false;
-    return m->raft->log.back > m->raft->log.front;
-}
-
 /* The AppendEntries that member 2 was sent last, waited for. */
 static const struct raft_append_entries *entries_for_2(void)
 {
@@ -647,13 +637,12 @@ static const struct {
     {"writers_are_no_candidates", GUARD_PATIENCE, writers_are_no_candidates},
     {"writers_that_are_asked_to_stand_do_so_afterwards", 0, writers_that_are_asked_to_stand_do_so_afterwards},
     {"absent_members_are_asked_first", GUARD_PROBE, absent_members_are_asked_first},
-    {"loaded_entries_share_no_buffer", GUARD_UNBATCH, loaded_entries_share_no_buffer},
     {"commits_are_told_at_once", GUARD_NUDGE, commits_are_told_at_once},
     {"commits_told_during_a_write_count", GUARD_NUDGE, commits_told_during_a_write_count},
     {"messages_are_bounded", GUARD_MESSAGE, messages_are_bounded},
     {"proposals_in_a_row_leave_no_gap", 0, proposals_in_a_row_leave_no_gap},
     {"who_is_full_takes_no_entries", GUARD_FULL, who_is_full_takes_no_entries},
-    {"markers_meet_truncations_and_installs", GUARD_TRUNCATE, markers_meet_truncations_and_installs},
+    {"markers_meet_truncations_and_installs", 0, markers_meet_truncations_and_installs},
     {"long_messages_are_heartbeats", 0, long_messages_are_heartbeats},
     {"long_messages_are_answers", 0, long_messages_are_answers},
     {"newcomers_are_heard_after_many_others", 0, newcomers_are_heard_after_many_others}, /* 0: no rule, just so */

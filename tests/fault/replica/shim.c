@@ -5,13 +5,12 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/aio_abi.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -52,6 +51,8 @@ static bool hit(const char *name)
         ;
     if (n != 1)
         return false;
+    if (failure == SHIM_KILL)
+        raise(SIGKILL);
     atomic_store(&what, name);
     atomic_store(&fired, true);
     errno = failure;
@@ -165,24 +166,3 @@ int posix_fallocate(int fd, off_t off, off_t len);
 int posix_fallocate(int fd, off_t off, off_t len) { return fallocate_any(fd, off, len); }
 int posix_fallocate64(int fd, off_t off, off_t len);
 int posix_fallocate64(int fd, off_t off, off_t len) { return fallocate_any(fd, off, len); }
-
-/* libraft submits its writes with bare system calls; the failure comes with the event, as the kernel's would. */
-long syscall(long number, ...)
-{
-    long (*f)(long, ...) = (long (*)(long, ...))real("syscall");
-    long a[6], rv;
-    va_list ap;
-
-    va_start(ap, number);
-    for (int i = 0; i < 6; i++)
-        a[i] = va_arg(ap, long);
-    va_end(ap);
-    rv = f(number, a[0], a[1], a[2], a[3], a[4], a[5]);
-    if (number == SYS_io_getevents && rv > 0) {
-        struct io_event *events = (struct io_event *)a[3]; /* NOLINT: that is how the call passes it */
-
-        if (events[0].res != -EAGAIN && hit("aio write"))
-            events[0].res = -failure;
-    }
-    return rv;
-}

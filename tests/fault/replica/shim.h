@@ -2,11 +2,13 @@
  * test itself and for all its libraries (libuv, libraft, SQLite).
  *
  * Counted while armed: open for writing, write and pwrite (also vectors), fsync, fdatasync, ftruncate, rename, unlink, mkdir,
- * posix_fallocate, and libraft's asynchronous writes, on files and directories only. */
+ * and posix_fallocate, on files and directories only. */
 #ifndef TESTS_FAULT_SHIM_H
 #define TESTS_FAULT_SHIM_H
 
 #include <stdbool.h>
+
+enum { SHIM_KILL = -1 }; /* as an error: the process is killed before the call */
 
 void shim_arm(int nth, int error);  /* the nth counted call from now on fails with errno = error */
 void shim_disarm(void);

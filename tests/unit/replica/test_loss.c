@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "store/base/err.h"
 #include "tests/unit/replica/cluster_fixture.h"
@@ -27,15 +28,15 @@ static int teardown(void **state)
 
 /* ---- Helpers ------------------------------------------------------------------------------------------------------------- */
 
-/* Every name that libraft may give to a segment that it cuts is taken. */
-static void hinder_truncation(uint32_t id, unsigned last)
+/* Every name that the writer may give to a segment that it cuts is taken. */
+static void hinder_truncation(uint32_t id, unsigned last, bool on)
 {
     char path[400];
 
     for (unsigned from = 1; from <= last; from++)
         for (unsigned to = from; to <= last; to++) {
             snprintf(path, sizeof path, "%s/raft/tmp-%016u-%016u", c.m[id].dir, from, to);
-            assert_int_equal(mkdir(path, 0700), 0);
+            assert_int_equal(on ? mkdir(path, 0700) : rmdir(path), 0);
         }
 }
 
@@ -43,6 +44,7 @@ static void hinder_truncation(uint32_t id, unsigned last)
 static int truncation_body(void *arg)
 {
     struct buf why = {0};
+    unsigned last;
     uint32_t old;
 
     (void)arg;
@@ -55,16 +57,19 @@ static int truncation_body(void *arg)
     member_down(&c.m[(old + 1) % 3 + 1]);
     assert_int_equal(member_put(&c.m[old], "lost", "1"), QE_TIMEDOUT);
     assert_true(cluster_status(&c, old).last_index > cluster_status(&c, old).commit);
-    hinder_truncation(old, (unsigned)cluster_status(&c, old).last_index + 1);
+    last = (unsigned)cluster_status(&c, old).last_index + 1;
+    hinder_truncation(old, last, true);
     member_down(&c.m[old]);
     member_up(&c.m[old % 3 + 1]);
     member_up(&c.m[(old + 1) % 3 + 1]);
     wait_until(member_put(&c.m[old % 3 + 1], "b", "1") == 0);
     assert_true(member_start(&c.m[old], &why) != 0); /* it does not get as far as a session */
     assert_says(&why, "truncating the log");
-    buf_clear(&why);
-    assert_int_equal(member_start(&c.m[old], &why), QE_STALE);
-    assert_says(&why, "could not be truncated");
+    hinder_truncation(old, last, false);
+    member_up(&c.m[old]); /* nothing was written behind the failure, so its log is still whole */
+    assert_int_equal(member_put(&c.m[old], "c", "1"), 0);
+    assert_int_equal(member_get(&c.m[old], "b", &why), 0);
+    assert_int_equal(member_get(&c.m[old], "lost", &why), QE_NOENT);
     return 0;
 }
 

@@ -1,4 +1,4 @@
-/* Reading libraft's files: what is sound, what a crash leaves, and what only damage can be. */
+/* Reading the log's files: what is sound, what a crash leaves, and what only damage can be. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -6,13 +6,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <raft.h>
-#include <raft/uv.h>
-
 #include "replica/dir/marker.h"
 #include "replica/dir/segment.h"
-#include "replica/dir/transport.h"
 #include "store/base/err.h"
+#include "tests/unit/replica/log_fixture.h"
 #include "tests/unit/replica/member_fixture.h"
 
 /* ---- Fixture ------------------------------------------------------------------------------------------------------------- */
@@ -298,29 +295,16 @@ static void write_marker(void)
     buf_fini(&data);
 }
 
-/* What libraft makes of the directory: 0, with the index at which the log begins and the number of its entries. */
+/* 0, with the index at which the log begins and the number of its entries. */
 static int load(raft_index *start, size_t *n)
 {
-    static struct { /* goes with the process, and all that it has allocated */
-        struct raft_uv_transport transport;
-        struct raft_snapshot *snapshot;
-        struct raft_entry *entries;
-        struct raft_io io;
-        uv_loop_t uv;
-    } all[8], *l;
-    static size_t n_loaded;
-    raft_term term;
-    raft_id vote;
+    struct loaded_log log;
+    const int rv = log_load(&log, dir, LOADER_OURS);
 
-    assert_true(n_loaded < sizeof all / sizeof *all);
-    l = &all[n_loaded++];
-    transport_init_alone(&l->transport);
-    assert_int_equal(uv_loop_init(&l->uv), 0);
-    assert_int_equal(raft_uv_init(&l->io, &l->uv, dir, &l->transport), 0);
-    raft_uv_set_auto_recovery(&l->io, false);
-    raft_uv_set_snapshot_compression(&l->io, false);
-    assert_int_equal(l->io.init(&l->io, 1, "1"), 0);
-    return l->io.load(&l->io, &term, &vote, &l->snapshot, start, &l->entries, n);
+    *start = log.first;
+    *n = log.n;
+    log_unload(&log);
+    return rv;
 }
 
 /* A crash came after the leader's snapshot at 40 was written, and before the segments went that it replaces. */
@@ -337,7 +321,7 @@ static void segments_that_a_snapshot_has_replaced_are_removed(void **state)
     write_closed("0000000000000009-0000000000000010", 2);
     assert_int_equal(buf_resize(&zeros, SEGMENT_BYTES), 0);
     write_file("open-3", &zeros);
-    assert_int_equal(load(&start, &n), RAFT_CORRUPT); /* and the next time it would leave the old ones where they are, below all that comes */
+    assert_int_equal(load(&start, &n), RAFT_CORRUPT);
     write_file("open-3", &zeros);
     used = open_segment(2, 50, at);
     write_file("open-4", &used);
@@ -424,7 +408,7 @@ static void damaged_unused_segments_are_dropped(void **state)
     buf_fini(&b);
 }
 
-/* libraft would read beyond the end of both: one is full but for 8 bytes, and the other one was
+/* One is full but for 8 bytes, and the other one was
  * growing for a large entry. */
 static void tails_at_the_end_of_the_file_are_cut(void **state)
 {

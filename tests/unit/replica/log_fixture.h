@@ -1,0 +1,28 @@
+/* Loads a log through `struct raft_io`, as libraft does at a start. */
+#ifndef QFS_TESTS_LOG_FIXTURE_H
+#define QFS_TESTS_LOG_FIXTURE_H
+
+#include <raft.h>
+#include <raft/uv.h>
+
+enum loader { LOADER_OURS, LOADER_LIBRAFT /* that of the releases up to 0.6.0 */ };
+
+struct loaded_log {
+    struct raft_io io;
+    enum loader loader;
+    uv_loop_t loop;
+    struct raft_uv_transport transport;
+    bool has_failed; /* our writer has said so */
+
+    raft_term term;
+    raft_id vote;
+    struct raft_snapshot *marker;
+    raft_index first;
+    struct raft_entry *entries;
+    size_t n;
+};
+
+int log_load(struct loaded_log *log, const char *dir, enum loader loader); /* libraft's status */
+void log_unload(struct loaded_log *log);                                   /* also after an error */
+
+#endif
