@@ -11,7 +11,7 @@ while IFS= read -r -d '' file; do
     [[ $file != tests/examples/manual_*.bats ]] || name='manual_\*' # found by a pattern
     short=${name#test_}
     short=${short#fuzz_}
-    sed 's/#.*//' "$list" 2>/dev/null | grep -qwE -- "$name|$short" || { echo "$file: not in $list"; bad=1; }
+    sed 's/#.*//' "$list" 2>/dev/null | grep -wE -- "$name|$short" >/dev/null || { echo "$file: not in $list"; bad=1; }
 done < <(find tests -name build -prune -o \( -name '*.bats' -o -name 'test_*.c' -o -name 'fuzz_*.c' \) -print0)
 [ $n -gt 0 ] || { echo "no files of tests found"; exit 1; }
 exit $bad
