@@ -173,11 +173,13 @@ static int make_identity(const struct replica_init *init, struct store_initial *
     return 0;
 }
 
-int init_save_keys(const struct dir *d, const struct keys *k, struct buf *why)
+int init_save_keys(const struct dir *d, const char *comment, const struct keys *k, struct buf *why)
 {
     struct buf text = {0};
-    int err = keys_write(k, &text);
+    int err = buf_printf(&text, "%s", comment);
 
+    if (!err)
+        err = keys_write(k, &text);
     if (!err)
         err = dir_write_file(d->path, DIR_KEYS, text.data, text.len, why);
     if (text.data)
@@ -239,7 +241,7 @@ static int make_all(struct dir *d, const struct dir_identity *id, const struct s
     if (!err && dir_ballast_make(d))
         log_warn("replica", "no disk space for the ballast in \"%s\"", d->path);
     if (!err && k->key)
-        err = init_save_keys(d, k, why);
+        err = init_save_keys(d, "", k, why);
     if (!err)
         err = store_create(d->path, initial, why);
     if (!err && FAILPOINT("replica.init.database"))

@@ -455,7 +455,7 @@ static int save_keys(struct join *j, const struct dir *d)
 
     memcpy(name.cluster, j->id.cluster_id, sizeof name.cluster);
     err = j->id.is_reader ? keys_certify(&j->keys, &name, NULL) : 0;
-    return err ? err : init_save_keys(d, &j->keys, j->why);
+    return err ? err : init_save_keys(d, "", &j->keys, j->why);
 }
 
 static int make_all(struct join *j, struct dir *d)

@@ -1,6 +1,7 @@
 #include "replica/join/own_key.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,6 +12,9 @@
 
 enum { AGAIN_MS = 500 };
 
+/* This line begins the file of a replaced key, so that n_needed outlives a restart. PEM ignores it. */
+#define NEEDED_LINE "Certificates that other members may need: "
+
 /* New connections use the key that we have now. */
 static void announce(struct replica *r)
 {
@@ -18,17 +22,45 @@ static void announce(struct replica *r)
         peer_has_key(r->network.peers, r->own_key.side);
 }
 
-int own_key_read(const char *dir, struct keys *k)
+/* Without a valid line, the whole chain may be needed. */
+static unsigned parse_needed(const struct buf *text, unsigned n_chain)
+{
+    const size_t at = strlen(NEEDED_LINE);
+    unsigned n = 0;
+
+    _Static_assert(KEYS_CHAIN_MAX < 10, "the number has one digit");
+    if (text->len > at && !memcmp(text->data, NEEDED_LINE, at))
+        n = (unsigned)(text->data[at] - '0');
+    return n > 0 && n < n_chain ? n : n_chain;
+}
+
+static int load(const char *dir, struct keys *k, unsigned *n_needed)
 {
     struct buf text = {0};
     int err = dir_read_file(dir, DIR_KEYS, DIR_KEYS_MAX, &text);
 
     if (!err)
         err = keys_read(k, text.data, text.len);
+    *n_needed = err ? 0 : parse_needed(&text, k->n);
     if (text.data)
         OPENSSL_cleanse(text.data, text.len);
     buf_fini(&text);
     return err;
+}
+
+int own_key_read(const char *dir, struct keys *k)
+{
+    unsigned n_needed;
+
+    return load(dir, k, &n_needed);
+}
+
+static int save_new(struct replica *r, struct buf *why)
+{
+    char line[sizeof NEEDED_LINE "4294967295\n"];
+
+    snprintf(line, sizeof line, NEEDED_LINE "%u\n", atomic_load(&r->own_key.n_needed) + 1);
+    return init_save_keys(&r->dir, line, &r->own_key.keys, why);
 }
 
 /* Tokens name the oldest key of the chain until its successor is in the table. That is certain only
@@ -61,9 +93,10 @@ static int use(struct replica *r)
 int own_key_open(struct replica *r, struct buf *why)
 {
     struct store_glance g;
-    int err = own_key_read(r->dir.path, &r->own_key.keys);
+    unsigned n_needed;
+    int err = load(r->dir.path, &r->own_key.keys, &n_needed);
 
-    atomic_store(&r->own_key.n_needed, r->own_key.keys.n);
+    atomic_store(&r->own_key.n_needed, n_needed);
     atomic_store(&r->own_key.drops_rev, -1);
     store_glance(r->store, &g);
     if (err == QE_NOENT && !g.closed && !r->id.is_reader)
@@ -122,7 +155,7 @@ static void make(struct replica *r)
     if (!err)
         err = keys_certify(&o->keys, &name, old.key ? &old : NULL);
     if (!err)
-        err = init_save_keys(&r->dir, &o->keys, &why);
+        err = save_new(r, &why);
     if (!err)
         err = use(r);
     if (err) {

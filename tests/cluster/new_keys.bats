@@ -6,8 +6,8 @@ load ../lib/cluster
 load ../lib/commands
 load ../lib/readers
 
-setup() {
-    cluster_file 1
+start_members() {
+    cluster_file "$1"
     allow_log 'a write was refused file="members/1/key"'
     cd "$QFS_ROOT" || return 1
     echo v >"$M1/k"
@@ -19,26 +19,26 @@ create() { token create "$1" --read k -o "$1.token" "${@:2}"; }
 works() { same "k by $1" "$(quorumfs get k --token-file "$1.token")" v; }
 key() { cat "$M1/.quorum/members/1/key"; }
 key_is_not() { [ "$(key)" != "$1" ]; }
+all_have_applied() { (($(sort -n "$M1"/.quorum/members/[123]/applied | head -1) >= $1)); }
 
 rotate() { # rotate TIMES [OPTION]
     local old
     for _ in $(seq "$1"); do
         old=$(key)
-        quorumfs member rotate-key "$M1" "${@:2}"
+        quorumfs member rotate-key "$M1" "${@:2}" || return 1
         wait_until 30 key_is_not "$old"
     done
 }
 
-# Just after a start or a new key, the refusal can have another reason.
-says() { ends_with 1 "$1" quorumfs member rotate-key "$M1"; }
 is_refused() {
     local old
     old=$(key)
-    wait_until 30 says "$1" || says "$1"
+    ends_with 1 "$1" quorumfs member rotate-key "$M1"
     same key "$(key)" "$old"
 }
 
 @test "the files of access tokens and join tokens outlive new keys and restarts" {
+    start_members 1
     create ci
     quorumfs invite "$M1" --reader -o join.token
     for _ in 1 2 3; do
@@ -52,6 +52,7 @@ is_refused() {
 
 @test "the tokens that a dropped key may stop are named first, and the remedy works" {
     local name join
+    start_members 1
     for name in ci edited rotated; do create $name; done
     create via --via "$(cat "$M1/.quorum/members/1/address")"
     quorumfs invite "$M1" --reader -o join.token
@@ -77,10 +78,31 @@ is_refused() {
 }
 
 @test "where tokens are rotated too, there is no limit" {
+    start_members 1
     create ci
     for _ in 1 2 3 4; do
         token rotate ci --grace 0s -o ci.token
         rotate 3
         works ci
     done
+}
+
+@test "after a restart, only the keys that an offline member has missed count against the limit" {
+    local missed=0
+    start_members 3
+    for _ in {1..7}; do
+        rotate 1
+        wait_until 30 all_have_applied "$(said_by 1 applied)"
+    done
+    member_stop 3
+    member_stop 1
+    members_start 1
+    rotate 1
+    while ((++missed < 8)) && rotate 1; do :; done
+    member_stop 1
+    members_start 1
+    is_refused 'start those that are offline'
+    member_stop 2
+    members_start 3
+    write_on 3 k "member 3 still knows member 1"
 }
