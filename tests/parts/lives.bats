@@ -7,7 +7,7 @@ load ../lib/commands
 load ../lib/readers
 load parts
 
-setup_file() { cluster_file "$(rounds_of 1 3)" && allow_log 'parts: |control: |replica: there is no session yet|timed out'; }
+setup_file() { cluster_file 3 && allow_log 'parts: |control: |replica: there is no session yet|timed out'; }
 teardown_file() { cluster_file_end; }
 setup() { enter_parts_test && invite --only "$T/nginx" && mkdir src && address=$(<"$M1/.quorum/members/1/address"); }
 teardown() { leave_parts_test; }
