@@ -40,10 +40,10 @@ by_python() { python3 -c 'import shutil, sys; shutil.rmtree(sys.argv[1])' "$1"; 
     holds "$TXN/status" 'open\n'
 }
 
-@test "a removal that stops after any entry leaves nothing to commit" {
+@test "a removal that stops after its first entry leaves nothing to commit" {
     local entry before
     before=$(rev)
-    for entry in commit require status message tree; do
+    for entry in commit status; do
         mkdir "$TXN"
         rm "$VIEW/d/f"
         rm -r "${TXN:?}/$entry"
@@ -64,11 +64,20 @@ by_python() { python3 -c 'import shutil, sys; shutil.rmtree(sys.argv[1])' "$1"; 
     same names "$(ls "$T")" k
 }
 
-@test "a refused removal of tree or tree.tar leaves the transaction open" {
+@test "a remover that empties the view first abandons the transaction too" {
+    mkdir "$TXN" "$S/empty"
+    run rsync -r --delete "$S/empty/" "$TXN/"
+    fails_with '' second_try v
+    fails_with '' commit
+    holds d/f 'kept\n'
+}
+
+@test "a script that removes the view or a file before it writes there commits, as in 0.6.0" {
+    local entry
     mkdir "$TXN"
-    fails_with 'not permitted' rmdir "$TXN/tree"
-    fails_with 'not permitted' rm -f "$TXN/tree.tar"
-    echo 1 >"$MNT/unrelated"
+    for entry in tree tree.tar message require; do
+        fails_with 'not permitted' rm -rf "${TXN:?}/$entry"
+    done
     second_try v
-    holds k 'v\n'
+    same names "$(ls "$T")" k
 }

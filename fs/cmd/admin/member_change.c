@@ -104,7 +104,7 @@ static int set_role(struct client *c, const char *role)
                      &(struct member_change){
                          client_format(c, "members/%" PRId64 "/role", m->id), role,
                          client_format(c, "a %s", role),
-                         "at least one voter must be left, all voters must answer and be up to "
+                         "at least one voter must be left, enough members must answer and be up to "
                          "date, and no other change may be under way (see quorumfs status)"});
 }
 

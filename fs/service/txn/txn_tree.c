@@ -435,7 +435,7 @@ static bool one_entry(void *data, const void *name, size_t len, uint64_t ino)
     return !e->found;
 }
 
-int txn_dir_is_empty(struct txn *t, uint64_t ino, bool *empty)
+static int dir_is_empty(struct txn *t, uint64_t ino, bool *empty)
 {
     struct emptiness e = {.dir = txn_node_find(t, ino)};
     struct txn_entry *entry, *tmp;
@@ -446,7 +446,7 @@ int txn_dir_is_empty(struct txn *t, uint64_t ino, bool *empty)
             e.found = e.found || entry->ino;
     if (!e.found && (!e.dir || !e.dir->fresh)) {
         err = store_list(t->reader, t->rev, ino, NULL, 0, one_entry, &e);
-        if (!err && e.found && ino != STORE_ROOT_INO) /* the caller is told ENOTEMPTY: that depends on the list */
+        if (!err && e.found) /* the caller is told ENOTEMPTY: that depends on the list */
             err = txn_read_list(t, ino);
     }
     *empty = !e.found;
@@ -463,7 +463,7 @@ static int removable(struct txn *t, uint64_t ino, bool as_dir)
     if (is_dir != as_dir)
         return is_dir ? QE_ISDIR : QE_NOTDIR;
     if (is_dir)
-        err = txn_dir_is_empty(t, ino, &empty);
+        err = dir_is_empty(t, ino, &empty);
     return err ? err : empty ? 0 : QE_NOTEMPTY;
 }
 

@@ -471,19 +471,15 @@ static void txn_view_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, 
         fuse_reply_err(req, ENOMEM);
 }
 
-/* Programs that go on with a transaction try these removals too: they unlink tree.tar before they
- * write it, or remove the parents of an empty directory until that fails. */
-static bool must_stay(struct txn *t, int file)
+/* Scripts that go on with a transaction try to remove its other entries too, and ignore the refusal:
+ * they empty the view with `rm -rf tree`, or unlink a file before they write it. */
+static bool removal_abandons(int file)
 {
-    bool is_empty = false;
-
-    if (file == FILE_EMPTY_TREE)
-        return txn_dir_is_empty(t, STORE_ROOT_INO, &is_empty) || !is_empty;
-    return file == FILE_TAR;
+    return file == FILE_COMMIT || file == FILE_STATUS;
 }
 
-/* The removal of one of its own entries fails an open transaction, so that nobody can commit what
- * `rm -r` does to tree/. rm has listed tree/ by then, so that name leads to an empty directory. */
+/* `rm -r` meets `commit` first, which fails an open transaction. So nobody can commit what rm does
+ * to tree/. rm has listed tree/ by then, so that name leads to an empty directory. */
 static void remove_entry(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     const uid_t uid = fuse_req_ctx(req)->uid;
@@ -493,7 +489,7 @@ static void remove_entry(fuse_req_t req, fuse_ino_t parent, const char *name)
 
     if (!t || dir != FILE_DIR || file == FILES) {
         fuse_reply_err(req, ENOENT);
-    } else if ((uid != 0 && uid != t->uid) || (t->state == TXN_OPEN && must_stay(t, file))) {
+    } else if ((uid != 0 && uid != t->uid) || (t->state == TXN_OPEN && !removal_abandons(file))) {
         fuse_reply_err(req, EPERM);
     } else {
         t->removed |= 1U << file;
