@@ -97,7 +97,8 @@ static bool never(void *data)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const filter_line_cb filters[] = {filter_status, filter_follower, filter_token};
+    static int (*const filters[])(struct request * r) = {filter_status, filter_followers,
+                                                         filter_tokens};
     static struct fs_options opt;
     char path[] = "a/b";
     struct request r = {.sv.opt = &opt,
@@ -116,7 +117,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         qfr__request__free_unpacked(call, NULL);
     for (size_t i = 0; i < sizeof filters / sizeof *filters; i++) {
         buf_clear(&r.content);
-        invariant(!buf_append(&r.content, data, size) && !filter_lines(&r, filters[i]));
+        invariant(!buf_append(&r.content, data, size) && !filters[i](&r));
     }
     buf_fini(&r.content);
     buf_fini(&r.why);
