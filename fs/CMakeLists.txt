@@ -77,6 +77,7 @@ add_library(qfs_fs STATIC
     cmd/files/trust.c
     cmd/files/wait.c
     cmd/files/watch.c
+    cmd/follow/attempt.c
     cmd/follow/attrs.c
     cmd/follow/built.c
     cmd/follow/clone.c
@@ -85,6 +86,7 @@ add_library(qfs_fs STATIC
     cmd/follow/hook.c
     cmd/follow/manifest.c
     cmd/follow/mirror.c
+    cmd/follow/modes.c
     cmd/follow/mounted.c
     cmd/follow/options.c
     cmd/follow/plain.c

@@ -105,9 +105,9 @@ static const struct command_option *find_letter(const struct cmdline *l, char le
     return option;
 }
 
-static bool is_recent(const struct command_option *option)
+static int generation_of(const struct command_option *option)
 {
-    return option->id > CLIENT_QUESTION;
+    return (option->id > CLIENT_QUESTION) + (option->id >= CLIENT_DIR_MODE);
 }
 
 /* A unique beginning of a name is enough, unless it could be meant as a setting. */
@@ -121,9 +121,9 @@ static const struct command_option *find_name(const struct cmdline *l, const cha
             continue;
         if (!strcmp(option->name, name))
             return option;
-        if (longer && is_recent(option) && !is_recent(longer))
+        if (longer && generation_of(option) > generation_of(longer))
             continue;
-        n_longer = longer && is_recent(option) == is_recent(longer) ? n_longer + 1 : 1;
+        n_longer = longer && generation_of(option) == generation_of(longer) ? n_longer + 1 : 1;
         longer = option;
     }
     return n_longer == 1 && !has_flag(l, COMMAND_SETTINGS) ? longer : NULL;

@@ -234,6 +234,10 @@ const struct command rows_files[] = {
           {CLIENT_FILE_OWNER, 0, "owner", "USER:GROUP",
            "of the files, by local names, or keep: as in the tree"},
           {CLIENT_MODE, 0, "mode", "MODE", "of the files, like 640; default: as in the tree"},
+          {CLIENT_DIR_MODE, 0, "dir-mode", "MODE",
+           "of the directories, like 755; default: as in the tree"},
+          {CLIENT_PRESERVE, 0, "preserve", NULL,
+           "with --plain, a file that is replaced keeps its owner, group, mode and ACL"},
           {CLIENT_STATE, 0, "state", "DIR",
            "has the copies that are not in use; default: below /var/lib/quorumfs-follow or "
            "~/.local/state"},

@@ -98,6 +98,9 @@ enum client_option {
     CLIENT_FORCE,
     CLIENT_REQUIRE_MAJORITY,
     CLIENT_ABSENT,
+    /* Nor do these, for all of the above. */
+    CLIENT_DIR_MODE,
+    CLIENT_PRESERVE,
     CLIENT_OPTIONS
 };
 

@@ -209,6 +209,8 @@ int side_stat(struct side *s, const char *path, struct side_entry *entry, struct
     /* Who may write a directory can replace its files, so sshd refuses the keys in it. */
     if (!error && s->file_mode && S_ISDIR(st->st_mode))
         st->st_mode &= s->file_mode | ~(mode_t)(S_IWGRP | S_IWOTH);
+    if (!error && s->dir_mode && S_ISDIR(st->st_mode))
+        st->st_mode = S_IFDIR | s->dir_mode;
     if (!error && s->is_open_to_owner)
         st->st_mode |= S_ISDIR(st->st_mode) ? S_IRWXU : S_IRUSR;
     if (!error && s->owner) {

@@ -28,6 +28,7 @@ struct side {
     const struct owner *owner; /* side_stat gives this one to all names; may be NULL */
 
     mode_t file_mode; /* and this one to all files, unless it is 0 */
+    mode_t dir_mode;  /* likewise for directories */
     bool
         is_open_to_owner; /* and rights with which the owner can read all, and change directories */
 

@@ -287,9 +287,11 @@ static int check_removals(struct copy *p)
 static int warn_of_source(struct copy *p)
 {
     const bool copies_owners = p->k.owners && !p->source.owner;
-    const int status = copies_owners ? open_now(p) : 0;
+    const int status = open_now(p);
 
     spare_warn_of_patterns(p->c, p->source.said);
+    if (!status)
+        owner_warn_of_readers(&p->k, &p->now, "publish copies the mode of its source");
     if (!status && copies_owners)
         owner_warn_of_changes(&p->k, &p->now, p->path);
     for (size_t i = 0; i < p->k.changes.n; i++) {

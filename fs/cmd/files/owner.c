@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 static bool take_number(const char *text, uint32_t *out)
 {
@@ -66,4 +67,55 @@ void owner_warn_of_changes(struct comparison *k, struct side *before, const char
     if (first)
         client_warn("%s%s; --owner keep prevents that", first,
                     n > 1 ? client_format(k->c, ", and %zu more change theirs", n - 1) : "");
+}
+
+static bool has_other_group(const struct stat *was, const struct stat *is)
+{
+    return is->st_gid != OWNER_ANY && is->st_gid != was->st_gid;
+}
+
+bool owner_has_more_readers(const struct stat *was, const struct stat *is)
+{
+    if (!S_ISREG(was->st_mode) || !S_ISREG(is->st_mode))
+        return false;
+    if (is->st_mode & ~was->st_mode & (S_IRGRP | S_IROTH))
+        return true;
+    return is->st_mode & S_IRGRP && !(was->st_mode & S_IROTH) && has_other_group(was, is);
+}
+
+void owner_warn_of_file(struct client *c, const char *path, const struct stat *was,
+                        const struct stat *is, size_t n, const char *advice)
+{
+    const char *group = has_other_group(was, is) ? client_format(c, ", and its group from %u to %u",
+                                                                 was->st_gid, is->st_gid)
+                                                 : "";
+
+    client_warn("more users can read \"%s\"%s: its mode goes from %03o to %03o%s; %s", path,
+                n > 1 ? client_format(c, " (and %zu more)", n - 1) : "", was->st_mode & 0777,
+                is->st_mode & 0777, group, advice);
+}
+
+void owner_warn_of_readers(struct comparison *k, struct side *before, const char *advice)
+{
+    struct stat first_was, first_is;
+    const char *first = NULL;
+    size_t n = 0;
+
+    for (size_t i = 0; i < k->changes.n; i++) {
+        const struct change *x = &k->changes.list[i];
+        struct side_entry e;
+        struct stat was, is;
+
+        if (x->kind != CHANGE_CHANGED || x->same || side_stat(before, x->path, &e, &was) ||
+            side_stat(k->new, x->path, &e, &is) || (!k->owners && was.st_uid != geteuid()))
+            continue;
+        is.st_gid = k->owners ? is.st_gid : OWNER_ANY;
+        if (!owner_has_more_readers(&was, &is) || n++ > 0)
+            continue;
+        first = x->path;
+        first_was = was;
+        first_is = is;
+    }
+    if (first)
+        owner_warn_of_file(k->c, first, &first_was, &first_is, n, advice);
 }

@@ -1,4 +1,4 @@
-/* The option --owner of publish and follow. */
+/* The option --owner of publish and follow, and their warnings about owners and modes. */
 #ifndef QFS_FS_CMD_FILES_OWNER_H
 #define QFS_FS_CMD_FILES_OWNER_H
 
@@ -11,5 +11,13 @@ int owner_parse(struct client *c, const char *text, struct owner *out);
 /* Warns if the changes give names another owner than they have in `before`. For a new name, that of
  * `top` counts. */
 void owner_warn_of_changes(struct comparison *k, struct side *before, const char *top);
+
+/* Whether a file's new mode and group let users read who could not before. */
+bool owner_has_more_readers(const struct stat *was, const struct stat *is);
+/* Warns of `n` such files, by the first one. */
+void owner_warn_of_file(struct client *c, const char *path, const struct stat *was,
+                        const struct stat *is, size_t n, const char *advice);
+/* Warns of those among the changes. */
+void owner_warn_of_readers(struct comparison *k, struct side *before, const char *advice);
 
 #endif

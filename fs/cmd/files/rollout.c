@@ -583,6 +583,19 @@ static bool is_awaited(const struct rollout *r, const struct follower_report *f)
            (f->state == FOLLOWER_BUSY || f->state == FOLLOWER_SILENT);
 }
 
+/* The reason of a follower that runs the change is a warning. Mostly all have the same. */
+static void pass_warning_on(const struct rollout *r)
+{
+    for (size_t i = 0; i < r->known.n; i++) {
+        const struct follower_report *f = &r->known.list[i];
+
+        if (f->state == FOLLOWER_RUNS && *f->why && decides(r, f)) {
+            client_warn("%s: %s", f->host, f->why);
+            return;
+        }
+    }
+}
+
 static int conclude(struct rollout *r)
 {
     const bool refused = first_in(r, FOLLOWER_REFUSED, false);
@@ -686,6 +699,7 @@ int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, boo
         printf("\r\033[K");
     if (is_over) {
         r->known.n_away += lines_away(r, 0);
+        pass_warning_on(r);
         return conclude(r);
     }
     return client_fail(r->c, "revision %" PRId64 " was published before a signal ended the wait",

@@ -6,6 +6,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#define LABEL_XATTR "security.selinux"
 #define ACL_XATTR "system.posix_acl_access"
 
 /* Only root may set one without the right to write. */
@@ -57,6 +58,24 @@ int attrs_copy_access(const struct side_entry *from, const struct side_entry *to
         error = unless_absent(errno);
     if (!error && fchmod(fd, mode & 07777))
         error = errno;
+    close(fd);
+    return error;
+}
+
+/* A policy may forbid even setting the label that a file has already. */
+int attrs_copy_label(const struct side_entry *from, const struct side_entry *to)
+{
+    char label[XATTR_SIZE_MAX], present[XATTR_SIZE_MAX];
+    const ssize_t len = attrs_get(from, LABEL_XATTR, label);
+    int fd, error;
+
+    if (len <= 0 ||
+        (attrs_get(to, LABEL_XATTR, present) == len && !memcmp(label, present, (size_t)len)))
+        return 0;
+    fd = side_open(to);
+    if (fd < 0)
+        return errno;
+    error = fsetxattr(fd, LABEL_XATTR, label, (size_t)len, 0) ? unless_absent(errno) : 0;
     close(fd);
     return error;
 }

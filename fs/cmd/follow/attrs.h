@@ -13,5 +13,7 @@ ssize_t attrs_get(const struct side_entry *e, const char *name, char *value);
 /* Gives the file `to` the ACL of the file `from`, and then that mode. Until then `to` should be
  * closed, because with an ACL the group's bits are its mask. 0 or an errno. */
 int attrs_copy_access(const struct side_entry *from, const struct side_entry *to, mode_t mode);
+/* The same for its SELinux label, if it has one. */
+int attrs_copy_label(const struct side_entry *from, const struct side_entry *to);
 
 #endif

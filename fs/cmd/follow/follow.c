@@ -14,13 +14,9 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "fs/cmd/base/path.h"
+#include "fs/cmd/files/owner.h"
 #include "fs/cmd/follow/built.h"
-#include "fs/cmd/follow/hook.h"
-#include "fs/cmd/follow/mirror.h"
-#include "fs/cmd/follow/options.h"
-#include "fs/cmd/follow/plain.h"
-#include "fs/cmd/follow/source.h"
+#include "fs/cmd/follow/follower.h"
 #include "fs/cmd/follow/survey.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
@@ -34,30 +30,6 @@ static const int64_t STARTING_NS =
     120 * SECOND; /* for which a service may start after its first files */
 static const int64_t DEPARTING_NS = 3 * SECOND; /* by which it may end before its follower */
 static const int64_t NEVER = INT64_MAX;
-
-struct follower {
-    struct client *c;
-    struct source *source;
-    struct mirror mirror;
-    struct plain plain; /* all zeros without --plain */
-    struct follow_options opt;
-    const char *name; /* in its reports */
-
-    int64_t newest;       /* the last change of the path, or a later revision */
-    int64_t changed_ns;   /* when that was made, by clock_boottime_ns */
-    bool is_removal;      /* as in source_news */
-    int64_t hurried;      /* a revision with --now that is still to be tried; 0: none */
-    int64_t equal_rev;    /* the last such revision that the good copy was found to equal */
-    int64_t next_ns;      /* when `newest` is to be tried; NEVER: it runs, or is refused for good */
-    struct buf refusal;   /* of `newest`; empty: none */
-    uint64_t refused_sum; /* of the changes that are refused for good; 0: there are none */
-    bool owes_reload;     /* the good copy is back, and its reload has failed */
-    int64_t reported_ns;
-    int64_t started_ns;
-    int64_t owed_ns;     /* since when it owes that */
-    bool awaits_service; /* its first reload has failed */
-    bool has_warned_of_parent;
-};
 
 static volatile sig_atomic_t ending; /* the signal that asks for the end */
 
@@ -114,7 +86,7 @@ static void report(struct follower *f, bool departs)
                                       .seen = f->source->seen,
                                       .delay_s = (f->opt.delay_ns + second - 1) / second,
                                       .due_in_s = is_due ? left_ns / second + 1 : 0,
-                                      .why = refuses ? buf_cstr(&f->refusal) : ""};
+                                      .why = buf_cstr(refuses ? &f->refusal : &f->warning)};
 
     if (r.path)
         f->source->kind->report(f->source, &r);
@@ -192,154 +164,6 @@ static int await_quiet(struct follower *f)
 
 /* ---- Taking a revision ---- */
 
-struct attempt {
-    struct side old, new;
-    struct comparison k;
-    struct part_listing one_file;
-};
-
-static bool keeps_built(const struct follower *f)
-{
-    return !f->plain.c && f->opt.reload.command && built_exists(&f->mirror);
-}
-
-/* Makes the new side a directory that has only this file. */
-static int wrap_file(struct follower *f, struct attempt *a, const struct side_entry *e,
-                     const struct stat *st, const char *name)
-{
-    struct buf *content = &a->k.new_bytes;
-    const int error = side_content(e, st->st_mode, content);
-    const struct part_entry dir = {.path = client_format(f->c, "%s", f->source->path),
-                                   .mode = S_IFDIR | 0755};
-    const struct part_entry file = {.path = client_keep(f->c, path_concat(dir.path, name)),
-                                    .mode = st->st_mode,
-                                    .uid = st->st_uid,
-                                    .gid = st->st_gid,
-                                    .size = content->len,
-                                    .hash = part_hash(content->data, content->len),
-                                    .content = content->data};
-
-    if (error)
-        return compare_unreadable(&a->k, &a->new, dir.path, error);
-    client_memory(part_listing_add(&a->one_file, &dir));
-    client_memory(part_listing_add(&a->one_file, &file));
-    side_close(&a->new);
-    a->new.listing = &a->one_file;
-    return 0;
-}
-
-/* The copy lacks the directories above PATH. */
-static void warn_of_parent(struct follower *f, struct side *tree, mode_t mode)
-{
-    const char *path = f->source->path;
-
-    for (const char *slash = strchr(path, '/');
-         slash && !f->has_warned_of_parent && mode & (S_ISDIR(mode) ? S_IXOTH : S_IROTH);
-         slash = strchr(slash + 1, '/')) {
-        const char *above = client_format(f->c, "%.*s", (int)(slash - path), path);
-        struct side_entry e;
-        struct stat st;
-
-        f->has_warned_of_parent = !side_stat(tree, above, &e, &st) && !(st.st_mode & S_IXOTH);
-        if (f->has_warned_of_parent)
-            client_warn("in the tree, \"%s\" keeps other users out of \"%s\", but the copy "
-                        "lacks that directory: use --mode, or put \"%s\" into a private one",
-                        above, path, f->c->words[1]);
-    }
-}
-
-/* Release 0.5.0 left the directories above a token's paths open in its copies. So an upgrade can
- * lock a service out, although nobody has changed the tree. */
-static void warn_of_closing(struct attempt *a)
-{
-    for (size_t i = 0; i < a->k.changes.n; i++) {
-        const struct change *x = &a->k.changes.list[i];
-        struct side_entry e;
-        struct stat was, now;
-
-        if (x->type == S_IFDIR && !side_stat(&a->new, x->path, &e, &now) && e.listed &&
-            e.listed->is_way && !(now.st_mode & S_IXOTH) &&
-            !side_stat(&a->old, x->path, &e, &was) && was.st_mode & S_IXOTH)
-            client_warn("the copy of \"%s\" now keeps other users out, as the tree does; if a "
-                        "service needs the files below, give it chmod o+x in the tree",
-                        *x->path ? x->path : ".");
-    }
-}
-
-static int open_tree(struct follower *f, int64_t rev, struct attempt *a)
-{
-    struct source *s = f->source;
-    int status = s->kind->open(s, rev, source_compares_all(s), &a->new), error;
-    const char *name = NULL;
-    struct side_entry e;
-    struct stat st;
-
-    if (status)
-        return status;
-    error = side_stat(&a->new, s->path, &e, &st);
-    if (error && error != ENOENT)
-        return compare_unreadable(&a->k, &a->new, s->path, error);
-    if (error || !(S_ISDIR(st.st_mode) || (f->plain.c && S_ISREG(st.st_mode))))
-        return client_fail(f->c, "there is no %s \"%s\" in the tree%s",
-                           f->plain.c ? "file or directory" : "directory",
-                           *s->path ? s->path : f->c->words[0],
-                           !error && S_ISREG(st.st_mode)
-                               ? "; --plain follows a file. If DIR is to be that file, first "
-                                 "remove the empty directory that is there now"
-                               : "");
-    if (!f->opt.file_mode && (!f->c->option[CLIENT_ONCE] || !*f->mirror.good))
-        warn_of_parent(f, &a->new, st.st_mode);
-    status = f->plain.c ? plain_find_root(&f->plain, S_ISREG(st.st_mode), &name) : 0;
-    if (status || !S_ISREG(st.st_mode))
-        return status;
-    error = side_stat(&a->new, s->path, &e, &st); /* an entry lasts only until the next lookup */
-    return error ? compare_unreadable(&a->k, &a->new, s->path, error)
-                 : wrap_file(f, a, &e, &st, name);
-}
-
-static int find_changes(struct follower *f, int64_t rev, struct attempt *a)
-{
-    struct source *s = f->source;
-    struct side_entry e;
-    struct stat st;
-    int status;
-
-    if (source_compares_all(s))
-        mirror_begin_anew(&f->mirror);
-    *a = (struct attempt){.old = mirror_side(&f->mirror, s->path),
-                          .new = {.root = -1,
-                                  .top = "",
-                                  .owner = f->opt.keeps_owners ? NULL : &f->opt.owner,
-                                  .file_mode = f->opt.file_mode,
-                                  .is_open_to_owner = geteuid() != 0}};
-    a->k = (struct comparison){
-        .c = f->c, .old = &a->old, .new = &a->new, .owners = true, .plain = true};
-    if (!source_compares_all(s) && side_stat(&a->old, s->path, &e, &st)) {
-        source_forget_touched(s, true);
-        return find_changes(f, rev, a);
-    }
-    status = open_tree(f, rev, a);
-    if (!status)
-        status = source_compares_all(s) ? compare(&a->k, s->path, true)
-                                        : patch_compare(&s->touched, &a->k);
-    if (!status && s->kind->keep_vanished)
-        s->kind->keep_vanished(s, &a->new, &a->k.changes);
-    if (!status && source_compares_all(s) && keeps_built(f))
-        built_filter(&f->mirror, &a->k);
-    if (!status && a->new.listing)
-        warn_of_closing(a);
-    changes_prefetch(&a->new, &a->k.changes);
-    return status;
-}
-
-static void attempt_fini(struct attempt *a)
-{
-    compare_fini(&a->k);
-    side_forget(&a->old);
-    side_close(&a->new);
-    part_listing_fini(&a->one_file);
-}
-
 static int reload(struct follower *f, int64_t rev)
 {
     const char *root = f->plain.manifest.root;
@@ -403,8 +227,11 @@ static bool go_back(struct follower *f, const struct comparison *k)
 static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for_good)
 {
     struct mirror *m = &f->mirror;
-    int status = mirror_prepare(m, k, rev);
+    int status;
 
+    if (!f->plain.c && !f->refusal.len)
+        owner_warn_of_readers(k, k->old, "--mode sets another one");
+    status = mirror_prepare(m, k, rev);
     if (!status) {
         survey_warn_of_links(k);
         status = hook_run(f->c, &f->opt.check, client_format(f->c, "%s/%s", m->shelf.path, m->next),
@@ -455,7 +282,7 @@ static int try_older_hurry(struct follower *f)
     int status;
 
     source_forget_touched(f->source, true);
-    status = find_changes(f, f->hurried, &a);
+    status = attempt_compare(f, f->hurried, &a);
     if (!status && a.k.changes.n > 0)
         status = take(f, &a.k, f->hurried, &for_good);
     attempt_fini(&a);
@@ -500,7 +327,7 @@ static void take_or_refuse(struct follower *f, struct comparison *k, int status)
         f->equal_rev = f->hurried;
     f->next_ns = NEVER;
     f->refused_sum = for_good ? survey_sum(k) : 0;
-    source_forget_touched(f->source, status != 0 || keeps_built(f));
+    source_forget_touched(f->source, status != 0 || attempt_keeps_built(f));
     if (status)
         refuse(f, f->newest, for_good);
     else
@@ -527,13 +354,14 @@ static void try_newest(struct follower *f)
 
     if (has_older_hurry(f) && !f->refused_sum && try_older_hurry(f))
         return;
-    status = find_changes(f, f->source->seen, &a);
+    status = attempt_compare(f, f->source->seen, &a);
     if (!status && a.k.changes.n > 0 && finds_hurried(f)) {
         attempt_fini(&a);
         try_newest(f);
         return;
     }
     take_or_refuse(f, &a.k, status);
+    modes_check_directories(f, a.k.changes.n > 0 || !f->c->option[CLIENT_ONCE]);
     fflush(stdout);
     attempt_fini(&a);
 }
@@ -720,7 +548,7 @@ static int start(struct follower *f)
     signal(SIGPIPE, SIG_IGN); /* a log that nobody reads is no reason to end */
     f->started_ns = clock_boottime_ns();
     if (!status && c->option[CLIENT_PLAIN])
-        status = plain_begin(c, f->opt.keeps_owners ? NULL : &f->opt.owner, &f->plain);
+        status = plain_begin(c, &f->opt, &f->plain);
     if (!status && c->option[CLIENT_LINE])
         status = source_of_token(c, &f->mirror, &f->source);
     else if (!status)
@@ -748,6 +576,7 @@ int client_follow(struct client *c)
     if (f.source)
         f.source->kind->close(f.source);
     buf_fini(&f.refusal);
+    buf_fini(&f.warning);
     mirror_close(&f.mirror);
     manifest_fini(&f.plain.manifest);
     if (ending) {

@@ -12,14 +12,25 @@
 #include "fs/common/settings/value.h"
 #include "store/base/units.h"
 
-static int take_plain(struct client *c)
+/* In a file, such an option has a value. */
+static int take_switch(struct client *c, enum client_option option, const char *variable)
 {
-    const char *text = c->option[CLIENT_PLAIN];
+    const char *text = c->option[option];
     bool is_on = text;
 
     if (text && *text && !value_yes(text, &is_on))
-        return client_usage(c, "bad value \"%s\" for PLAIN: allowed are yes and no", text);
-    c->option[CLIENT_PLAIN] = is_on ? "" : NULL;
+        return client_usage(c, "bad value \"%s\" for %s: allowed are yes and no", text, variable);
+    c->option[option] = is_on ? "" : NULL;
+    return 0;
+}
+
+static int take_plain(struct client *c, struct follow_options *out)
+{
+    if (take_switch(c, CLIENT_PLAIN, "PLAIN") || take_switch(c, CLIENT_PRESERVE, "PRESERVE"))
+        return OPTS_EXIT_USAGE;
+    out->preserves = c->option[CLIENT_PRESERVE];
+    if (out->preserves && !c->option[CLIENT_PLAIN])
+        return client_usage(c, "--preserve needs --plain");
     return c->option[CLIENT_STATE] && !*c->option[CLIENT_STATE]
                ? client_usage(c, "--state is empty")
                : 0;
@@ -71,6 +82,18 @@ static int take_owner(struct client *c, struct follow_options *out)
     return 0;
 }
 
+static int take_dir_mode(struct client *c, struct follow_options *out)
+{
+    const char *text = c->option[CLIENT_DIR_MODE];
+    const unsigned long mode = text ? strtoul(text, NULL, 8) : 0;
+
+    if (text && (text[strspn(text, "01234567")] || mode > 0777 || mode < S_IRWXU))
+        return client_usage(
+            c, "bad value \"%s\" for --dir-mode: allowed are the octal modes 700 to 777", text);
+    out->dir_mode = (mode_t)mode;
+    return 0;
+}
+
 int follow_options_take(struct client *c, struct follow_options *out)
 {
     int64_t timeout_ns = 30000 * MS;
@@ -80,7 +103,7 @@ int follow_options_take(struct client *c, struct follow_options *out)
         return status;
     if (!c->words[0] || !c->words[1])
         return client_missing(c, c->words[0] ? "DIR" : "PATH");
-    if (take_plain(c) || take_delay(c, out) || take_owner(c, out) ||
+    if (take_plain(c, out) || take_dir_mode(c, out) || take_delay(c, out) || take_owner(c, out) ||
         client_mode(c, &out->file_mode) || client_time(c, CLIENT_TIMEOUT, &timeout_ns))
         return OPTS_EXIT_USAGE;
     if (timeout_ns == 0)

@@ -10,7 +10,8 @@ struct follow_options {
     int64_t delay_ns;
     bool keeps_owners; /* those of the tree; else all names get `owner` */
     struct owner owner;
-    mode_t file_mode; /* 0: that of the tree */
+    mode_t file_mode, dir_mode; /* 0: that of the tree */
+    bool preserves;
 };
 
 /* Afterwards c->option[CLIENT_PLAIN] and c->option[CLIENT_LINE] say whether these are in use. 0 or

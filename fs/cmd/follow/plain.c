@@ -40,10 +40,10 @@ static const char *source_name(struct client *c)
     return meant && (token ? !strcmp(from, "/") : trees_mount_of(c, meant) != NULL) ? meant : from;
 }
 
-int plain_begin(struct client *c, const struct owner *owner, struct plain *p)
+int plain_begin(struct client *c, const struct follow_options *opt, struct plain *p)
 {
     *p = (struct plain){
-        .c = c, .owner = owner, .dir = *c->words[1] ? path_absolute(c, c->words[1]) : NULL};
+        .c = c, .opt = opt, .dir = *c->words[1] ? path_absolute(c, c->words[1]) : NULL};
     if (!p->dir)
         return client_usage(c, "bad directory \"%s\"", c->words[1]);
     p->from = source_name(c);
@@ -198,6 +198,15 @@ static int copy_with_access(struct install *in, const struct side_entry *from,
     return error || S_ISLNK(mode) ? error : attrs_copy_access(model, to, mode);
 }
 
+/* A follower that the policy does not let relabel still has to deliver. */
+static void keep_label(const struct side_entry *from, const struct side_entry *to)
+{
+    const int error = attrs_copy_label(from, to);
+
+    if (error)
+        client_warn("cannot keep the SELinux label of \"%s\": %s", from->name, strerror(error));
+}
+
 static int copy_original(struct install *in, const struct side_entry *from,
                          const struct side_entry *to)
 {
@@ -208,6 +217,8 @@ static int copy_original(struct install *in, const struct side_entry *from,
 
     if (!error)
         error = copy_with_access(in, from, to, from, st);
+    if (!error)
+        keep_label(from, to);
     for (size_t i = 0; !error && i < sizeof marks / sizeof *marks; i++) {
         const ssize_t len = attrs_get(from, marks[i], value);
 
@@ -309,17 +320,21 @@ static int make_directory(struct install *in, const struct step *s, const struct
 
 static int stage(struct install *in, const struct step *s)
 {
-    struct side_entry from, to;
+    struct side_entry from, to, model;
     int error = side_find(&in->target, s->path, &to);
 
     if (error)
         return error;
     if (S_ISDIR(s->wanted.st_mode))
         return make_directory(in, s, &to);
+    model = s->model == MODEL_REMOVED ? plain_removed_entry(in, s->path) : to;
     to.name = temporary_name(in, s->path);
     error = side_find(&in->copy, s->path, &from);
     if (!error)
-        error = copy_file(in, &from, &to, &s->wanted);
+        error = s->model ? copy_with_access(in, &from, &to, &model, s->wanted)
+                         : copy_file(in, &from, &to, &s->wanted);
+    if (!error && S_ISREG(s->wanted.st_mode) && (s->model || S_ISREG(s->found)))
+        keep_label(&model, &to);
     if (!error)
         mark(in, &to, s->path);
     return error;
@@ -506,6 +521,36 @@ static int save_originals(struct install *in, int64_t *saved)
     return 0;
 }
 
+static int save_if_file(struct install *in, const char *path)
+{
+    const struct side_entry to = plain_removed_entry(in, path);
+    struct side_entry from;
+    struct stat st;
+    int error = side_stat(&in->target, path, &from, &st);
+
+    if (!error && S_ISREG(st.st_mode)) {
+        state_dir_make_parents(in->p->c, to.name, 0700);
+        error = copy_original(in, &from, &to);
+    }
+    if (!error || error == ENOENT)
+        return 0;
+    (void)unlink(to.name);
+    return plain_fail(in, "save", path, error);
+}
+
+static int save_removed(struct install *in)
+{
+    int status = 0;
+
+    for (size_t i = 0; !status && i < in->n_steps; i++)
+        if (!S_ISREG(in->steps[i].wanted.st_mode))
+            status = save_if_file(in, in->steps[i].path);
+    for (const struct manifest_entry *x = in->p->manifest.entries; !status && x; x = x->hh.next)
+        if (!x->is_wanted)
+            status = save_if_file(in, x->path);
+    return status;
+}
+
 static int save_manifest(struct plain *p)
 {
     const int error = manifest_save(p->c, p->state, &p->manifest);
@@ -604,6 +649,10 @@ static int install(struct plain *p, const struct mirror *m, bool is_way_back)
         status = plain_plan(&in);
     if (!status && !is_way_back)
         status = plain_check_pinned(&in);
+    if (!status && !is_way_back && p->opt->preserves)
+        status = save_removed(&in);
+    if (!status)
+        plain_warn_of_readers(&in);
     if (!status)
         status = claim_in_turn(&in, changes_anything(&in));
     if (!status)
@@ -705,4 +754,5 @@ void plain_confirm(struct plain *p)
     }
     install_end(&in);
     make_clean(p, differs);
+    (void)clone_remove(AT_FDCWD, client_format(p->c, "%s/" PLAIN_REMOVED, p->state));
 }

@@ -8,6 +8,7 @@
 
 #include "fs/cmd/follow/manifest.h"
 #include "fs/cmd/follow/mirror.h"
+#include "fs/cmd/follow/options.h"
 
 struct plain {
     struct client *c;
@@ -15,12 +16,12 @@ struct plain {
     const char *copies; /* the mirror's directory, in there */
     const char *dir;    /* DIR, absolute; its last name may be a link */
     const char *from;   /* PATH, spelled the same at each start */
-    const struct owner *owner;
+    const struct follow_options *opt;
     struct manifest manifest;
     bool needs_reload; /* the service may have other files than DIR has */
 };
 
-int plain_begin(struct client *c, const struct owner *owner, struct plain *p);
+int plain_begin(struct client *c, const struct follow_options *opt, struct plain *p);
 /* Makes the state directory, and opens the mirror in it, as mirror_open does. */
 int plain_open(struct plain *p, struct mirror *m, bool *interrupted);
 

@@ -7,12 +7,21 @@
 #define PLAIN_XATTR "user.quorumfs.follower"  /* of an installed file: the state directory */
 #define PLAIN_PATH_XATTR "user.quorumfs.path" /* and a hash of DIR and its path there */
 
+/* With --preserve, this folder of the state has the files that a revision has removed, until its
+ * reload has worked. The way back takes their permissions from there. */
+#define PLAIN_REMOVED "removed"
+
 struct step {
     char *path; /* owned */
     struct stat wanted;
     mode_t found;    /* the type of what is there; 0: nothing */
     bool is_foreign; /* the manifest lacks the name */
     bool is_same;    /* the name only has to be listed */
+    enum {
+        MODEL_NONE,
+        MODEL_FOUND,
+        MODEL_REMOVED
+    } model; /* whose permissions --preserve gives it */
     bool has_failed;
     uint64_t source;
 };
@@ -31,6 +40,8 @@ struct install {
 int plain_plan(struct install *in);
 /* Fails if a file that has to change is immutable or a mount point. */
 int plain_check_pinned(struct install *in);
+void plain_warn_of_readers(struct install *in);
+struct side_entry plain_removed_entry(struct install *in, const char *path);
 /* Fails if another follower has one of the new names. */
 int plain_check_claims(struct install *in);
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "fs/cmd/base/path.h"
+#include "fs/cmd/files/owner.h"
 #include "fs/cmd/follow/edits.h"
 #include "fs/cmd/follow/plain_internal.h"
 #include "fs/cmd/follow/state_dir.h"
@@ -72,11 +73,36 @@ static int check_type(struct install *in, const char *path, const struct step *s
                        full_path(in, path), changes_type_name(s->wanted.st_mode));
 }
 
+struct side_entry plain_removed_entry(struct install *in, const char *path)
+{
+    return (struct side_entry){
+        .dir = AT_FDCWD,
+        .name = client_format(in->p->c, "%s/" PLAIN_REMOVED "/%s", in->p->state, path)};
+}
+
+static void preserve(struct install *in, const char *path, const struct stat *found, struct step *s)
+{
+    struct stat model;
+
+    if (in->is_way_back && !lstat(plain_removed_entry(in, path).name, &model) &&
+        S_ISREG(model.st_mode)) {
+        s->model = MODEL_REMOVED;
+    } else if (S_ISREG(s->found)) {
+        s->model = MODEL_FOUND;
+        model = *found;
+    } else {
+        return;
+    }
+    s->wanted.st_mode = compare_plain_mode(model.st_mode);
+    s->wanted.st_uid = model.st_uid;
+    s->wanted.st_gid = model.st_gid;
+}
+
 /* `denied` gets what the names below it lose. */
 static int plan_one(struct install *in, const char *path, mode_t *denied, bool *is_directory)
 {
     struct manifest_entry *known = manifest_find(&in->p->manifest, path);
-    const struct owner *owner = in->p->owner;
+    const struct owner *owner = in->p->opt->keeps_owners ? NULL : &in->p->opt->owner;
     struct step s = {.is_foreign = !known};
     struct side_entry from, to;
     struct stat found;
@@ -90,7 +116,7 @@ static int plan_one(struct install *in, const char *path, mode_t *denied, bool *
         s.wanted.st_uid = owner->uid;
         s.wanted.st_gid = owner->gid;
     }
-    s.wanted.st_mode &= S_ISLNK(s.wanted.st_mode) || in->p->c->option[CLIENT_MODE] ? ~0U : ~*denied;
+    s.wanted.st_mode &= S_ISLNK(s.wanted.st_mode) || in->p->opt->file_mode ? ~0U : ~*denied;
     s.source = edits_stamp(path, &s.wanted);
     s.found = error ? 0 : found.st_mode & S_IFMT;
     *is_directory = S_ISDIR(s.wanted.st_mode);
@@ -105,6 +131,8 @@ static int plan_one(struct install *in, const char *path, mode_t *denied, bool *
     if (known ? s.found && known->source == s.source && known->target == edits_stamp(path, &found)
               : S_ISDIR(s.found))
         return 0;
+    if (in->p->opt->preserves && S_ISREG(s.wanted.st_mode))
+        preserve(in, path, &found, &s);
     s.is_same = s.found && plain_is_same(in, &from, &to, &s.wanted, &found);
     s.path = client_memory(strdup(path));
     client_memory(ARRAY_RESERVE(in->steps, in->cap_steps, in->n_steps + 1) ? NULL : in);
@@ -123,7 +151,7 @@ static int plan_name(void *data, int dir, const char *name)
 
     if (!error && is_directory)
         error = walk_entries(dir, name, plan_name, &below);
-    if (below.denied && below.in->n_steps > n_steps && !below.in->p->c->option[CLIENT_MODE])
+    if (below.denied && below.in->n_steps > n_steps && !below.in->p->opt->file_mode)
         client_warn("\"%s\" is more open than its directory in the tree, so the files in it get "
                     "narrower modes; --mode overrides that",
                     full_path(below.in, path));
@@ -136,6 +164,25 @@ int plain_plan(struct install *in)
     const int error = plan_name(&(struct level){in, "", 0}, in->copy.root, ".");
 
     return error ? plain_fail(in, "fill", "", error) : 0;
+}
+
+void plain_warn_of_readers(struct install *in)
+{
+    const struct step *first = NULL;
+    struct stat first_was, was;
+    struct side_entry e;
+    size_t n = 0;
+
+    for (const struct step *s = in->steps; s && s < in->steps + in->n_steps; s++) {
+        if (!s->found || side_stat(&in->target, s->path, &e, &was) ||
+            !owner_has_more_readers(&was, &s->wanted) || n++ > 0)
+            continue;
+        first = s;
+        first_was = was;
+    }
+    if (first)
+        owner_warn_of_file(in->p->c, full_path(in, first->path), &first_was, &first->wanted, n,
+                           "--preserve (PRESERVE=yes) prevents that");
 }
 
 static int check_pinned(struct install *in, const char *doing, const char *path)

@@ -13,13 +13,20 @@
 static const struct key {
     const char *name, *option_name;
     enum client_option option;
-    bool may_be_own; /* a file of 0.5.0 may have this name as a variable for its commands */
-} keys[] = {
-    {"CHECK", "check", CLIENT_CHECK, false},  {"RELOAD", "reload", CLIENT_RELOAD, false},
-    {"DELAY", "delay", CLIENT_DELAY, false},  {"TIMEOUT", "timeout", CLIENT_TIMEOUT, false},
-    {"PLAIN", "plain", CLIENT_PLAIN, true},   {"FILE_OWNER", "owner", CLIENT_FILE_OWNER, true},
-    {"FILE_MODE", "mode", CLIENT_MODE, true}, {"STATE_DIR", "state", CLIENT_STATE, true},
-    {"LINE", "line", CLIENT_LINE, false},     {"TOKEN_FILE", "token-file", CLIENT_LINE, true}};
+    /* An older file may have a newer name as a variable for its commands. */
+    enum { SINCE_0_5, SINCE_0_6, SINCE_0_7 } since;
+} keys[] = {{"CHECK", "check", CLIENT_CHECK, SINCE_0_5},
+            {"RELOAD", "reload", CLIENT_RELOAD, SINCE_0_5},
+            {"DELAY", "delay", CLIENT_DELAY, SINCE_0_5},
+            {"TIMEOUT", "timeout", CLIENT_TIMEOUT, SINCE_0_5},
+            {"LINE", "line", CLIENT_LINE, SINCE_0_5},
+            {"TOKEN_FILE", "token-file", CLIENT_LINE, SINCE_0_6},
+            {"PLAIN", "plain", CLIENT_PLAIN, SINCE_0_6},
+            {"FILE_OWNER", "owner", CLIENT_FILE_OWNER, SINCE_0_6},
+            {"FILE_MODE", "mode", CLIENT_MODE, SINCE_0_6},
+            {"STATE_DIR", "state", CLIENT_STATE, SINCE_0_6},
+            {"DIR_MODE", "dir-mode", CLIENT_DIR_MODE, SINCE_0_7},
+            {"PRESERVE", "preserve", CLIENT_PRESERVE, SINCE_0_7}};
 
 enum { KEYS = sizeof keys / sizeof *keys, NAME_SHOWN_MAX = 60 };
 
@@ -184,7 +191,7 @@ static bool is_mentioned(const char *name)
 }
 
 /* A script may read any variable. So only one that looks like a missing key counts as a slip. */
-static const char *key_meant_by(const char *name)
+static const struct key *key_meant_by(const char *name)
 {
     for (const struct key *k = keys; k < keys + KEYS; k++) {
         const size_t len = strlen(k->name);
@@ -192,18 +199,20 @@ static const char *key_meant_by(const char *name)
                                (!strcasecmp(name + len, "_CMD") || !strcasecmp(name + len, "CMD") ||
                                 !strcasecmp(name + len, "_COMMAND"));
 
-        if (k->option < CLIENT_QUESTION && !is_set(k->name) && strcmp(name, k->name) != 0 &&
-            !is_mentioned(name) && (is_longer || is_near(name, k->name, len > 5 ? 2 : len > 4)))
-            return k->name;
+        if (!is_set(k->name) && strcmp(name, k->name) != 0 && !is_mentioned(name) &&
+            (is_longer || is_near(name, k->name, len > 5 ? 2 : len > 4)))
+            return k;
     }
     return NULL;
 }
 
-/* NULL: the line may have an effect. */
-static const char *fault_of(struct file *f, const struct assignment *a)
+/* NULL: the line may have an effect. `may_stop`: the fault may keep the follower from starting.
+ * A slip in the newer names does not, since followers have run with such files. */
+static const char *fault_of(struct file *f, const struct assignment *a, bool *may_stop)
 {
-    const char *meant = a->name ? key_meant_by(a->name) : NULL;
+    const struct key *meant = a->name ? key_meant_by(a->name) : NULL;
 
+    *may_stop = !meant || meant->option < CLIENT_QUESTION;
     if (!a->name)
         return client_format(f->c, "the line with \"%s\" is not NAME=VALUE", a->value);
     if (is_set("PLAIN") && !is_mentioned(a->name) &&
@@ -211,7 +220,7 @@ static const char *fault_of(struct file *f, const struct assignment *a)
         return "write FILE_OWNER, FILE_MODE or STATE_DIR";
     if (!strcmp(a->name, "Environment"))
         return "this is no unit, so write NAME=VALUE alone";
-    return meant ? client_format(f->c, "%s is not known: write %s", a->name, meant) : NULL;
+    return meant ? client_format(f->c, "%s is not known: write %s", a->name, meant->name) : NULL;
 }
 
 static void warn_if_replaced(const struct file *f, const struct assignment *a)
@@ -234,12 +243,13 @@ static int judge(struct file *f)
     int status = 0;
 
     for (size_t i = 0; i < f->n; i++) {
-        const char *fault = fault_of(f, &f->list[i]);
+        bool may_stop;
+        const char *fault = fault_of(f, &f->list[i], &may_stop);
 
         warn_if_replaced(f, &f->list[i]);
         if (fault)
             client_warn("%s:%d has no effect: %s", f->path, f->list[i].line, fault);
-        if (fault && missing)
+        if (fault && may_stop && missing)
             status =
                 client_usage(c, "\"%s\" has no %s, and line %d has no effect: correct that line",
                              f->path, missing, f->list[i].line);
@@ -283,7 +293,8 @@ int unit_file_take(struct client *c)
     for (const struct key *k = keys; k < keys + KEYS; k++) {
         if (c->option[k->option])
             continue;
-        if (k->may_be_own && is_set(k->name) && is_mentioned(k->name) && !is_set("PLAIN")) {
+        if (k->since > (is_set("PLAIN") ? SINCE_0_6 : SINCE_0_5) && is_set(k->name) &&
+            is_mentioned(k->name)) {
             client_warn("%s is only passed on, since CHECK or RELOAD uses it", k->name);
             continue;
         }

@@ -1,0 +1,112 @@
+/* Finds what a revision would change in the good copy. */
+#include <errno.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/path.h"
+#include "fs/cmd/follow/built.h"
+#include "fs/cmd/follow/follower.h"
+
+bool attempt_keeps_built(const struct follower *f)
+{
+    return !f->plain.c && f->opt.reload.command && built_exists(&f->mirror);
+}
+
+/* Makes the new side a directory that has only this file. */
+static int wrap_file(struct follower *f, struct attempt *a, const struct side_entry *e,
+                     const struct stat *st, const char *name)
+{
+    struct buf *content = &a->k.new_bytes;
+    const int error = side_content(e, st->st_mode, content);
+    const struct part_entry dir = {.path = client_format(f->c, "%s", f->source->path),
+                                   .mode = S_IFDIR | 0755};
+    const struct part_entry file = {.path = client_keep(f->c, path_concat(dir.path, name)),
+                                    .mode = st->st_mode,
+                                    .uid = st->st_uid,
+                                    .gid = st->st_gid,
+                                    .size = content->len,
+                                    .hash = part_hash(content->data, content->len),
+                                    .content = content->data};
+
+    if (error)
+        return compare_unreadable(&a->k, &a->new, dir.path, error);
+    client_memory(part_listing_add(&a->one_file, &dir));
+    client_memory(part_listing_add(&a->one_file, &file));
+    side_close(&a->new);
+    a->new.listing = &a->one_file;
+    return 0;
+}
+
+static int open_tree(struct follower *f, int64_t rev, struct attempt *a)
+{
+    struct source *s = f->source;
+    int status = s->kind->open(s, rev, source_compares_all(s), &a->new), error;
+    const char *name = NULL;
+    struct side_entry e;
+    struct stat st;
+
+    if (status)
+        return status;
+    error = side_stat(&a->new, s->path, &e, &st);
+    if (error && error != ENOENT)
+        return compare_unreadable(&a->k, &a->new, s->path, error);
+    if (error || !(S_ISDIR(st.st_mode) || (f->plain.c && S_ISREG(st.st_mode))))
+        return client_fail(f->c, "there is no %s \"%s\" in the tree%s",
+                           f->plain.c ? "file or directory" : "directory",
+                           *s->path ? s->path : f->c->words[0],
+                           !error && S_ISREG(st.st_mode)
+                               ? "; --plain follows a file. If DIR is to be that file, first "
+                                 "remove the empty directory that is there now"
+                               : "");
+    if (!f->opt.file_mode && (!f->c->option[CLIENT_ONCE] || !*f->mirror.good))
+        modes_warn_of_parent(f, &a->new, st.st_mode);
+    status = f->plain.c ? plain_find_root(&f->plain, S_ISREG(st.st_mode), &name) : 0;
+    if (status || !S_ISREG(st.st_mode))
+        return status;
+    error = side_stat(&a->new, s->path, &e, &st); /* an entry lasts only until the next lookup */
+    return error ? compare_unreadable(&a->k, &a->new, s->path, error)
+                 : wrap_file(f, a, &e, &st, name);
+}
+
+int attempt_compare(struct follower *f, int64_t rev, struct attempt *a)
+{
+    struct source *s = f->source;
+    struct side_entry e;
+    struct stat st;
+    int status;
+
+    if (source_compares_all(s))
+        mirror_begin_anew(&f->mirror);
+    *a = (struct attempt){.old = mirror_side(&f->mirror, s->path),
+                          .new = {.root = -1,
+                                  .top = "",
+                                  .owner = f->opt.keeps_owners ? NULL : &f->opt.owner,
+                                  .file_mode = f->opt.file_mode,
+                                  .dir_mode = f->opt.dir_mode,
+                                  .is_open_to_owner = geteuid() != 0}};
+    a->k = (struct comparison){
+        .c = f->c, .old = &a->old, .new = &a->new, .owners = true, .plain = true};
+    if (!source_compares_all(s) && side_stat(&a->old, s->path, &e, &st)) {
+        source_forget_touched(s, true);
+        return attempt_compare(f, rev, a);
+    }
+    status = open_tree(f, rev, a);
+    if (!status)
+        status = source_compares_all(s) ? compare(&a->k, s->path, true)
+                                        : patch_compare(&s->touched, &a->k);
+    if (!status && s->kind->keep_vanished)
+        s->kind->keep_vanished(s, &a->new, &a->k.changes);
+    if (!status && source_compares_all(s) && attempt_keeps_built(f))
+        built_filter(&f->mirror, &a->k);
+    if (!status && a->new.listing)
+        modes_warn_of_closing(a);
+    changes_prefetch(&a->new, &a->k.changes);
+    return status;
+}
+
+void attempt_fini(struct attempt *a)
+{
+    compare_fini(&a->k);
+    side_forget(&a->old);
+    side_close(&a->new);
+    part_listing_fini(&a->one_file);
+}

@@ -1,0 +1,55 @@
+/* What the rounds of follow.c share with attempt.c and modes.c. */
+#ifndef QFS_FS_CMD_FOLLOW_FOLLOWER_H
+#define QFS_FS_CMD_FOLLOW_FOLLOWER_H
+
+#include "fs/cmd/follow/options.h"
+#include "fs/cmd/follow/plain.h"
+#include "fs/cmd/follow/source.h"
+
+struct follower {
+    struct client *c;
+    struct source *source;
+    struct mirror mirror;
+    struct plain plain; /* all zeros without --plain */
+    struct follow_options opt;
+    const char *name; /* in its reports */
+
+    int64_t newest;       /* the last change of the path, or a later revision */
+    int64_t changed_ns;   /* when that was made, by clock_boottime_ns */
+    bool is_removal;      /* as in source_news */
+    int64_t hurried;      /* a revision with --now that is still to be tried; 0: none */
+    int64_t equal_rev;    /* the last such revision that the good copy was found to equal */
+    int64_t next_ns;      /* when `newest` is to be tried; NEVER: it runs, or is refused for good */
+    struct buf refusal;   /* of `newest`; empty: none */
+    uint64_t refused_sum; /* of the changes that are refused for good; 0: there are none */
+    bool owes_reload;     /* the good copy is back, and its reload has failed */
+    int64_t reported_ns;
+    int64_t started_ns;
+    int64_t owed_ns;     /* since when it owes that */
+    bool awaits_service; /* its first reload has failed */
+    bool has_warned_of_parent;
+    struct buf warning; /* about the good copy, for its reports */
+};
+
+/* ---- attempt.c ---- */
+
+struct attempt {
+    struct side old, new;
+    struct comparison k;
+    struct part_listing one_file;
+};
+
+/* Compares a revision with the good copy. 0 or an exit status; attempt_fini in every case. */
+int attempt_compare(struct follower *f, int64_t rev, struct attempt *a);
+void attempt_fini(struct attempt *a);
+/* Whether the good copy has something that the reload has built. */
+bool attempt_keeps_built(const struct follower *f);
+
+/* ---- modes.c ---- */
+
+void modes_warn_of_parent(struct follower *f, struct side *tree, mode_t mode);
+void modes_warn_of_closing(struct attempt *a);
+/* Sets f->warning if a directory of the good copy shuts out users whom --mode lets read. */
+void modes_check_directories(struct follower *f, bool may_log);
+
+#endif
