@@ -29,7 +29,8 @@ packages_of_ci=(libhttp-parser-dev linux-libc-dev-arm64-cross linux-libc-dev-amd
     etcd-server python3-etcd3 python3-hpack python3-lmdb python3-yaml python3-fusepy
     clang-format clang-tidy shellcheck shfmt black mypy pyflakes3 lintian dpkg-dev file
     man-db groff-base bash-completion make patch systemd libarchive-tools cpio xz-utils
-    qemu-system-x86 xfsprogs btrfs-progs prometheus nginx faketime iptables psmisc)
+    qemu-system-x86 xfsprogs btrfs-progs prometheus nginx faketime iptables psmisc
+    default-jre-headless ca-certificates-java)
 if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
     packages_of_ci+=(libfuse2)
 else
@@ -105,7 +106,7 @@ prepare() {
     install_packages "${packages_of_quick[@]}" "${packages_of_mounts[@]}" "${packages_of_ci[@]}" "$@"
     choose_tmpdir
     tests/etcd/newer.sh >/dev/null
-    tests/lib/unpacked.sh fips myhostname >/dev/null
+    tests/lib/unpacked.sh fips myhostname recipes >/dev/null
 }
 
 build_releases() {

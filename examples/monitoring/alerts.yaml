@@ -17,6 +17,17 @@ groups:
         annotations:
           summary: "no member of quorumfs gives metrics"
           description: "The tree is mounted on no member, or all members are down. Readers do not count."
+      # It goes by the instances, so that it ends when they serve a restored cluster with a new id.
+      - alert: QuorumfsClusterGone
+        expr: >-
+          group by (cluster) (last_over_time(quorumfs_info[1d]) unless on(instance) quorumfs_info)
+          unless on(cluster) (quorumfs_info unless on(instance, member) quorumfs_is_reader == 1)
+          and on() (quorumfs_info unless on(instance, member) quorumfs_is_reader == 1)
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "no member of the cluster {{ $labels.cluster }} gives metrics"
+          description: "All its members are down, while another cluster runs. This alert ends after a day, also if they stay down."
       - alert: QuorumfsNoReserve
         expr: quorumfs_may_fail == 0 and quorumfs_voters > 2
         for: 5m

@@ -23,3 +23,18 @@ tests:
         eval_time: 30m
         exp_samples:
           - {labels: '{alertname="QuorumfsGone",severity="critical"}', value: 1}
+  # Of three clusters, one ends although its reader goes on, and one is restored with a new id.
+  - interval: 1m
+    input_series:
+      - {series: 'quorumfs_info{instance="p",cluster="prod",member="1"}', values: 1x10 stale}
+      - {series: 'quorumfs_info{instance="r",cluster="prod",member="4"}', values: 1x30}
+      - {series: 'quorumfs_is_reader{instance="r",member="4"}', values: 1x30}
+      - {series: 'quorumfs_info{instance="t",cluster="test",member="1"}', values: 1x30}
+      - {series: 'quorumfs_info{instance="o",cluster="old",member="1"}', values: 1x10 stale}
+      - {series: 'quorumfs_info{instance="o",cluster="new",member="1"}', values: _x12 1x18}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 9m, exp_samples: []}
+      - expr: count by (alertname, cluster, severity) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="QuorumfsClusterGone",cluster="prod",severity="critical"}', value: 1}

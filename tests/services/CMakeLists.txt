@@ -2,4 +2,5 @@
 if(TARGET quorumfs)
     qfs_bats_test(services/services ${CMAKE_CURRENT_SOURCE_DIR}/services.bats mount 1200)
     qfs_bats_test(services/etc ${CMAKE_CURRENT_SOURCE_DIR}/etc.bats cluster 1800)
+    qfs_bats_test(services/recipes ${CMAKE_CURRENT_SOURCE_DIR}/recipes.bats cluster 900)
 endif()

@@ -1,8 +1,9 @@
 """Asks the services of a booted Debian what they grant, while followers fill their directories.
 
 Each follower runs by the shipped unit, with an access token and its file of examples/follow. The
-source is a checkout of another user with the umask 002. Whenever `rollout` says that a follower is
-done, its service has to grant exactly the last good revision and what the machine had before."""
+source is a checkout of another user with the umask 002 or 077. Whenever `rollout` says that a
+follower is done, its service has to grant exactly the last good revision and what the machine had
+before."""
 
 import argparse
 import os
@@ -56,8 +57,9 @@ class Trial:
         for name, text in files.items():
             (source / name).parent.mkdir(parents=True, exist_ok=True)
             (source / name).write_text(text)
+        umask = 0o077 if self.newest % 2 else 0o002
         for path in source, *source.rglob("*"):
-            path.chmod(0o775 if path.is_dir() else 0o664)
+            path.chmod((0o777 if path.is_dir() else 0o666) & ~umask)
             os.chown(path, SOURCE_OWNER, SOURCE_OWNER)
         return source
 
@@ -78,21 +80,34 @@ class Trial:
 
     def begin(self) -> None:
         self.service.prepare()
-        quorumfs("publish", self.write_source("good"), self.path)
-        self.note_good(self.newest)
+        self.path.mkdir()
         self.configure()
         self.container.run(f"systemctl enable --now {self.unit}")
         self.settle()
+        self.publish_good()
         self.service.enable()
+
+    def publish_good(self) -> None:
+        quorumfs("publish", self.write_source("good"), self.path)
+        self.note_good(self.newest)
+        self.settle()
+
+    def remove_all(self) -> None:
+        self.steps.append("no file")
+        quorumfs("rm", "-r", self.path)
+        self.path.mkdir()
+        self.settle()
+        self.unasked |= {KEPT, self.good}
+        self.ask({LOCAL})
 
     def settle(self) -> None:
         words = ": 0 run it, 1 refused" if self.is_refused else ": 1 runs it\n"
         is_settled = becomes(lambda: words in quorumfs("rollout", self.path), 120, 0.3)
         assert is_settled, f"rollout says: {quorumfs('rollout', self.path)}"
 
-    def ask(self) -> None:
+    def ask(self, wanted: set[int] | None = None) -> None:
         self.service.await_reading()
-        wanted = {KEPT, LOCAL, self.good}
+        wanted = wanted or {KEPT, LOCAL, self.good}
         granted = {number for number in wanted | self.unasked if self.service.grants(number)}
         assert granted == wanted, f"it grants {sorted(granted)}, not {sorted(wanted)}"
         self.unasked.clear()
@@ -147,6 +162,8 @@ class Trial:
         for kind in KINDS:
             self.step(kind)
         self.step("good", kills=True)
+        self.remove_all()
+        self.publish_good()
 
     def go_on(self, end: float) -> None:
         while not failed.wait(self.rng.uniform(0, 2 * PAUSE_S)) and time.monotonic() < end:
@@ -160,9 +177,7 @@ class Trial:
     def meet_planted_fault(self, setting: str) -> None:
         self.configure(f"{setting}\n")
         self.container.run(f"systemctl restart {self.unit}")
-        quorumfs("publish", self.write_source("good"), self.path)
-        self.note_good(self.newest)
-        self.settle()
+        self.publish_good()
         self.ask()
 
 
