@@ -544,6 +544,7 @@ int replica_members_line(struct replica *r, struct buf *out);
 
 /* Appends a line if files of access tokens are invalid. It follows a change within about a second. Any thread, cheap. */
 int replica_token_warning(struct replica *r, struct buf *out);
+int64_t replica_next_token_expiry(struct replica *r); /* as Unix time; 0: none */
 
 enum { REPLICA_REPORT_MAX = 1024 };
 /* Keeps the report of a follower: its name, a tab, and any text. It replaces this user's report of that name; the name

@@ -99,7 +99,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "a follower on {{ $labels.instance }} does not run the newest revision"
-          description: "It has refused that revision, or has died. `quorumfs rollout PATH` says which."
+          description: "It has refused that revision, has died, or has an expired token. `quorumfs rollout PATH` says which."
+      - alert: QuorumfsFollowerToken
+        expr: (quorumfs_followers_token_end_timestamp_seconds > 0) - time() < 14 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "a token of the followers at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: "They get no changes from then on. `quorumfs status` names the token."
       - alert: QuorumfsReadersLag
         expr: >-
           max by (cluster) ((quorumfs_readers_lag_entries unless on(instance, member) quorumfs_is_reader == 1)

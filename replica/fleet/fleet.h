@@ -67,7 +67,7 @@ struct fleet_roll {
     size_t n_silent;
 };
 
-enum { FLEET_REPORTS_MAX = 48 }; /* all of them fit the head of a frame */
+enum { FLEET_REPORTS_MAX = 48, FLEET_OVERFLOWS_MAX = 16 }; /* all of them fit the head of a frame */
 
 struct fleet_reports {
     struct fleet_report {
@@ -76,6 +76,10 @@ struct fleet_reports {
         char *line; /* owned */
     } list[FLEET_REPORTS_MAX];
     size_t n;
+    struct fleet_overflow { /* a user whose report has found no room */
+        uint32_t uid;
+        int64_t until_ns;
+    } overflows[FLEET_OVERFLOWS_MAX];
 };
 
 struct fleet_port {

@@ -49,12 +49,29 @@ static void drop_old(struct fleet_reports *all, int64_t now_ns)
     }
 }
 
+static size_t room_of(uint32_t uid)
+{
+    return uid == 0 ? FLEET_REPORTS_MAX : ROOM_OF_USERS;
+}
+
+/* It is noted for each user, since only some users' followers decide a wait. The first place is
+ * root's. */
+static void note_overflow(struct fleet_reports *all, uint32_t uid, int64_t now_ns)
+{
+    struct fleet_overflow *place = &all->overflows[uid != 0];
+
+    for (size_t i = 2; i < FLEET_OVERFLOWS_MAX && place->uid != uid; i++)
+        if (all->overflows[i].uid == uid || all->overflows[i].until_ns < place->until_ns)
+            place = &all->overflows[i];
+    *place = (struct fleet_overflow){uid, now_ns + FOLLOWER_SILENT_AFTER_S * SECOND};
+}
+
 int replica_report(struct replica *r, uint32_t uid, const char *line)
 {
     struct fleet_reports *all = &r->fleet.reports;
     const size_t name_len = strcspn(line, "\t");
     const int64_t now_ns = clock_boottime_ns();
-    size_t room = uid == 0 ? FLEET_REPORTS_MAX : ROOM_OF_USERS;
+    size_t room = room_of(uid);
     char *copy = strdup(line);
     int err = 0;
 
@@ -76,6 +93,7 @@ int replica_report(struct replica *r, uint32_t uid, const char *line)
         all->list[all->n++] = (struct fleet_report){.uid = uid, .at_ns = now_ns, .line = copy};
         copy = NULL;
     } else if (line[name_len]) {
+        note_overflow(all, uid, now_ns);
         err = QE_NOSPC;
     }
     pthread_mutex_unlock(&r->fleet.lock);
@@ -94,6 +112,11 @@ int replica_own_reports(struct replica *r, struct buf *out)
     for (const struct fleet_report *x = all->list; !err && x < all->list + all->n; x++)
         err = buf_printf(out, "%" PRIu32 "\t%" PRId64 "\t%s\n", x->uid,
                          (now_ns - x->at_ns) / SECOND, x->line);
+    for (const struct fleet_overflow *x = all->overflows; x < all->overflows + FLEET_OVERFLOWS_MAX;
+         x++)
+        if (!err && now_ns < x->until_ns && all->n >= room_of(x->uid))
+            err =
+                buf_printf(out, "%" PRIu32 "\t0\t(others)\toverflow\t\t0\t0\t0\t0\t0\t\n", x->uid);
     pthread_mutex_unlock(&r->fleet.lock);
     return err;
 }

@@ -1,5 +1,5 @@
 /* The followers with a token that this member has served, and that are departed or lost (life.h).
- * They are kept for a day, in DIR/followers.
+ * They are kept for a day, in DIR/followers. Those that an expiry has cut off stay for longer.
  *
  * A lost follower may just have gone to another member. So a member that has lost one makes roll
  * calls, and forgets those that others know better. A departed one is kept for such a member. */
@@ -139,7 +139,7 @@ int absent_tell(const struct parts *p, size_t room, struct buf *out)
     for (const struct absent *a = p->absent; !err && a && out->len < room; a = a->hh.next) {
         const char *name = strchr(a->text, '\t'), *end = a->text + key_length(a->text);
 
-        for (const char *path = end; !err && *path && age_of(a) < KEPT_S;
+        for (const char *path = end; !err && *path && (!a->has_departed || age_of(a) < KEPT_S);
              path = strchrnul(path + 1, '\t'))
             err = buf_printf(out,
                              "0\t%.*s\t0\t%" PRId64 "%.*s\t%s\t%.*s\t%" PRId64 "\t%" PRId64
@@ -276,13 +276,13 @@ static void roll_answered(struct parts_request *req)
     p->roll_ns = clock_boottime_ns() + NEXT_ROLL_NS;
 }
 
-/* Drops the old ones. `lost` gets the key of each lost one, with a NUL. */
+/* Drops the old departed ones. `lost` gets the key of each lost one, with a NUL. */
 static void expire(struct parts *p, struct buf *lost)
 {
     pthread_mutex_lock(&p->lock);
     for (struct absent *a = p->absent, *next; a; a = next) {
         next = a->hh.next;
-        if (age_of(a) >= KEPT_S)
+        if (a->has_departed && age_of(a) >= KEPT_S)
             drop(p, a);
         else if (!a->has_departed)
             (void)buf_printf(lost, "%.*s%c", (int)key_length(a->text), a->text, 0);
@@ -290,17 +290,40 @@ static void expire(struct parts *p, struct buf *lost)
     pthread_mutex_unlock(&p->lock);
 }
 
-static void drop_if_revoked(struct parts *p, const char *key)
+/* Whether the token has expired while the follower was still remembered, or an old secret just when
+ * it was last heard. Such a follower runs on with old files. */
+static bool is_cut_off(const struct parts *p, const struct absent *a,
+                       const struct part_rules *rules)
 {
-    char path[sizeof STORE_PARTS + PART_NAME_MAX + 1];
-    struct store_attr file;
+    for (size_t i = 1; i < rules->n_secrets; i++)
+        if (imaxabs(rules->secrets[i].until_s - a->heard_s) <= FOLLOWER_SILENT_AFTER_S)
+            return true;
+    return grant_has_expired(p, rules->until_s) && a->heard_s > rules->until_s - KEPT_S;
+}
 
-    snprintf(path, sizeof path, STORE_PARTS "/%.*s", (int)strcspn(key, "\t"), key);
-    if (!p->views.reader || view_find(p->views.reader, STORE_HEAD, path, NULL, &file) != QE_NOENT)
+/* Forgets a lost follower if its token is revoked, or after a day. */
+static void tend_lost(struct parts *p, const char *key)
+{
+    char name[PART_NAME_MAX + 1];
+    struct part_rules rules = {0};
+    struct store_attr file;
+    struct buf why = {0};
+    struct absent *a;
+    bool is_old;
+    int err;
+
+    if (!p->views.reader)
         return;
+    snprintf(name, sizeof name, "%.*s", (int)strcspn(key, "\t"), key);
+    err = part_rules_load(p->views.reader, STORE_HEAD, name, &rules, &file, &why);
     pthread_mutex_lock(&p->lock);
-    drop(p, find(p, key));
+    a = find(p, key);
+    is_old = a && age_of(a) >= KEPT_S;
+    if (err == QE_NOENT || (is_old && (err == QE_INVAL || (!err && !is_cut_off(p, a, &rules)))))
+        drop(p, a);
     pthread_mutex_unlock(&p->lock);
+    part_rules_fini(&rules);
+    buf_fini(&why);
 }
 
 void absent_tend(struct parts *p, int64_t now_ns)
@@ -320,7 +343,7 @@ void absent_tend(struct parts *p, int64_t now_ns)
         return;
     expire(p, &lost);
     for (size_t at = 0; at < lost.len; at += strlen((char *)lost.data + at) + 1)
-        drop_if_revoked(p, (char *)lost.data + at);
+        tend_lost(p, (char *)lost.data + at);
     p->roll_ns = lost.len ? INT64_MAX : 0;
     if (lost.len) {
         p->roll = (struct replica_roll){.req = *parts_expect(p, &p->roll_done, roll_answered),

@@ -1,4 +1,5 @@
-/* Finds invalid files in .quorum-parts for `health`, also while nobody uses their tokens. */
+/* Finds invalid files in .quorum-parts for `health`, and the next expiry, also while nobody uses
+ * their tokens. */
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
@@ -13,7 +14,8 @@ enum { PAGE_NAMES = 256, REST = 50 /* times as long as a look has taken */ };
 
 struct audit {
     struct store_reader *reader;
-    int64_t rev;
+    const struct parts *parts;
+    int64_t rev, next_expiry_s;
     char last[STORE_NAME_MAX + 1];
     size_t in_page, n_invalid;
     struct buf first; /* the sentence about the first invalid one */
@@ -33,6 +35,12 @@ static bool look_at_file(void *data, const void *name, size_t len, uint64_t ino)
         !a->n_invalid++)
         buf_printf(&a->first, "the token file " STORE_PARTS "/%s is invalid: %s", a->last,
                    buf_cstr(&why));
+    for (size_t i = 0; i < rules.n_secrets; i++) {
+        const int64_t until_s = part_earlier(rules.until_s, rules.secrets[i].until_s);
+
+        if (!grant_has_expired(a->parts, until_s))
+            a->next_expiry_s = part_earlier(a->next_expiry_s, until_s);
+    }
     part_rules_fini(&rules);
     buf_fini(&why);
     return ++a->in_page < PAGE_NAMES;
@@ -64,15 +72,17 @@ void audit_tokens(struct parts *p)
     struct audit a;
 
     store_glance(p->r->store, &g);
-    if (began_ns < p->audit_ns || g.rev == p->audited_rev ||
+    if (began_ns < p->audit_ns ||
+        (g.rev == p->audited_rev && !grant_has_expired(p, p->next_expiry_s)) ||
         (!p->views.reader && store_reader_open(p->r->store, &p->views.reader)))
         return;
-    a = (struct audit){.reader = p->views.reader, .rev = g.rev};
+    a = (struct audit){.reader = p->views.reader, .parts = p, .rev = g.rev};
     if (!look_at_all(&a)) {
         if (a.n_invalid > 1)
             buf_printf(&a.first, " (so are %zu more: see quorumfs token list)", a.n_invalid - 1);
         pthread_mutex_lock(&p->lock);
         snprintf(p->warning, sizeof p->warning, "%s", buf_cstr(&a.first));
+        p->next_expiry_s = a.next_expiry_s;
         pthread_mutex_unlock(&p->lock);
         p->audited_rev = g.rev;
     }
@@ -88,4 +98,14 @@ int replica_token_warning(struct replica *r, struct buf *out)
     err = *r->parts->warning ? buf_printf(out, "%s\n", r->parts->warning) : 0;
     pthread_mutex_unlock(&r->parts->lock);
     return err;
+}
+
+int64_t replica_next_token_expiry(struct replica *r)
+{
+    int64_t until_s;
+
+    pthread_mutex_lock(&r->parts->lock);
+    until_s = r->parts->next_expiry_s;
+    pthread_mutex_unlock(&r->parts->lock);
+    return until_s;
 }

@@ -14,7 +14,7 @@
 #include "replica/parts/life.h"
 #include "store/base/fds.h"
 
-enum { CONNECT_MS = 3000 };
+enum { CONNECT_MS = 3000, DEPART_MS = 5000 };
 
 int caller_fail(struct part_caller *c, int err, const char *text, struct buf *why)
 {
@@ -41,6 +41,10 @@ static int move_on(struct part_caller *c, struct buf *why)
     const char *text = "the connection has broken";
     int err = await(c, ch->fd, sends ? POLLOUT : POLLIN, c->patience_ms);
 
+    if (err == QE_INTR && c->is_asking) { /* the connection stays, but only for a last report */
+        buf_printf(why, "interrupted");
+        return err;
+    }
     if (err)
         return caller_fail(c, err, err == QE_INTR ? "interrupted" : "it does not answer", why);
     err = sends ? talk_flush(ch) : talk_receive(ch, &text);
@@ -208,6 +212,7 @@ static bool take_welcome(struct part_caller *c, const Qfp__Answer *answer, struc
             return false;
     line->members = members;
     c->features = w->features;
+    c->until_s = w->until_s;
     c->shows_hurried = w->shows_hurried;
     return true;
 }
@@ -295,6 +300,11 @@ void part_close(struct part_caller *c)
     free(c);
 }
 
+int64_t part_until(const struct part_caller *c)
+{
+    return c->until_s;
+}
+
 char *const *part_paths(const struct part_caller *c)
 {
     return c->paths;
@@ -321,7 +331,13 @@ int part_send_report(struct part_caller *c, const struct part_report *r, struct 
     report.says_departed = true;
     if (!c->features || follower_life_of(r->state, 0) != FOLLOWER_DEPARTED)
         return send_call(c, CALL(REPORT, report, &report), why);
+    c->patience_ms = c->patience_ms < DEPART_MS ? c->patience_ms : DEPART_MS;
     err = caller_exchange(c, CALL(REPORT, report, &report), &answer, why);
+    invariant(err || answer);
+    if (!err && answer->kind_case != QFP__ANSWER__KIND_DONE) { /* that of an interrupted Ask */
+        qfp__answer__free_unpacked(answer, NULL);
+        err = caller_exchange(c, NULL, &answer, why);
+    }
     if (!err)
         qfp__answer__free_unpacked(answer, NULL);
     return err;

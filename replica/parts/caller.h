@@ -49,6 +49,8 @@ int part_connect(struct part_line *line, const struct part_member *member,
                  const struct replica_tls *tls, const char *path, struct part_waiting waiting,
                  struct part_caller **out, struct buf *why);
 void part_close(struct part_caller *c); /* NULL is fine */
+int64_t
+part_until(const struct part_caller *c); /* when its secret expires; 0: never, or not known */
 /* The paths that it follows, and then NULL. */
 char *const *part_paths(const struct part_caller *c);
 

@@ -21,6 +21,8 @@ struct part_caller {
     uint64_t above_sum;
     bool needs_proof; /* the member is not known by its key */
     uint32_t features;
+    int64_t until_s;
+    bool is_asking; /* an Ask is open */
 };
 
 /* Sends a call, unless that is NULL, and waits for an answer that is no refusal. The caller frees

@@ -167,7 +167,9 @@ int part_ask(struct part_caller *c, int wait_ms, struct part_listing *listing,
 
     *news = (struct part_news){0};
     ask.wait_ms = (uint32_t)wait_ms;
+    c->is_asking = true;
     err = caller_exchange(c, CALL(ASK, ask, &ask), &answer, why);
+    c->is_asking = false;
     if (err)
         return err;
     m = answer->kind_case == QFP__ANSWER__KIND_LISTING ? answer->listing : NULL;

@@ -145,7 +145,7 @@ void grant_leave(struct parts *p, struct visitor *v)
 
     pthread_mutex_lock(&p->lock);
     if (g)
-        tell_used(p, g->name);
+        tell_used(p, v);
     v->grant = NULL;
     v->views = NULL;
     v->n_views = 0;
@@ -263,7 +263,7 @@ static int admit(struct parts *p, struct visitor *v, struct grant *g)
     if (!err) {
         pthread_mutex_lock(&p->lock);
         v->grant = g;
-        tell_used(p, g->name);
+        tell_used(p, v);
         pthread_mutex_unlock(&p->lock);
         v->stage = VISITOR_SERVED;
         p->n_strangers--;
@@ -272,6 +272,7 @@ static int admit(struct parts *p, struct visitor *v, struct grant *g)
         v->members_sum = part_hash(members.data, members.len);
         welcome.paths = paths;
         welcome.shows_hurried = part_shows_hurried(&g->rules);
+        welcome.until_s = part_earlier(g->rules.until_s, v->secret->until_s);
         welcome.features = PART_FEATURES;
         welcome.members = (char *)(uintptr_t)buf_cstr(&members);
         visitor_send(p, v, ANSWER(WELCOME, welcome, &welcome));

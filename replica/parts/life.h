@@ -28,6 +28,7 @@ bool follower_supersedes(enum follower_life life, int64_t age_s, int64_t lost_ag
 
 struct follower_counts {
     int64_t all, refused, lost; /* without the departed */
+    int64_t token_until_s;      /* when the first secret that they use expires; 0: never */
 };
 
 void follower_count(struct follower_counts *counts, const char *state, int64_t age_s);

@@ -55,6 +55,16 @@ static inline bool part_shows_hurried(const struct part_rules *rules)
 {
     return rules->has_syntax_2;
 }
+/* The earlier of two expiries, of which 0 means never. */
+static inline int64_t part_earlier(int64_t a_s, int64_t b_s)
+{
+    return !a_s || (b_s && b_s < a_s) ? b_s : a_s;
+}
+/* Whether it is time to warn of that expiry. */
+static inline bool part_expires_soon(int64_t until_s, int64_t now_s)
+{
+    return until_s && until_s - now_s < INT64_C(14) * 86400;
+}
 bool part_rule_gives(const struct part_rule *rule, enum part_right right);
 const char *part_right_word(enum part_right right); /* in the file */
 

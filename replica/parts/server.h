@@ -107,6 +107,7 @@ struct parts {
     bool has_uses, has_new_uses;
     struct absent *absent;
     bool has_new_followers; /* since they were saved */
+    int64_t next_expiry_s;  /* of any token or old secret; 0: none */
     char warning[320];      /* of invalid files; "" */
 
     bool is_whole; /* the last round has come to its end, so answers may be given */
@@ -216,7 +217,7 @@ void audit_tokens(struct parts *p); /* if it is time */
 
 /* ---- tell.c ---- */
 
-void tell_used(struct parts *p, const char *name);           /* under the lock */
+void tell_used(struct parts *p, const struct visitor *v);    /* under the lock */
 size_t *tell_directories(struct parts *p, const char *name); /* for put.c; NULL: no memory */
 void tell_save(struct parts *p);
 void tell_fini(struct parts *p);

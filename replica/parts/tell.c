@@ -19,7 +19,8 @@ struct use {
     UT_hash_handle hh;
     char name[PART_NAME_MAX + 1];
     int64_t time_s;
-    unsigned n_visitors;  /* counted for each roll call */
+    unsigned n_visitors, n_old;      /* counted for each roll call */
+    int64_t old_used_s, old_until_s; /* the last use of an old secret, and its expiry; not saved */
     size_t n_directories; /* that its announcements have made since they were last counted */
 };
 
@@ -63,15 +64,26 @@ static void load(struct parts *p)
     buf_fini(&text);
 }
 
-void tell_used(struct parts *p, const char *name)
+static struct use *note_use(struct parts *p, const struct visitor *v)
 {
-    struct use *u;
+    struct use *u = use_of(p, v->grant->name);
 
-    load(p);
-    u = use_of(p, name);
-    if (u)
-        u->time_s = clock_realtime_ns() / SECOND;
+    if (!u)
+        return NULL;
+    u->time_s = clock_realtime_ns() / SECOND;
+    if (v->secret != v->grant->rules.secrets) {
+        u->old_until_s =
+            part_earlier(u->old_used_s == u->time_s ? u->old_until_s : 0, v->secret->until_s);
+        u->old_used_s = u->time_s;
+    }
     p->has_new_uses = true;
+    return u;
+}
+
+void tell_used(struct parts *p, const struct visitor *v)
+{
+    load(p);
+    (void)note_use(p, v);
 }
 
 size_t *tell_directories(struct parts *p, const char *name)
@@ -96,19 +108,16 @@ static bool counts(const struct visitor *v)
 
 static void count_visitors(struct parts *p)
 {
-    const int64_t now_s = clock_realtime_ns() / SECOND;
-
     load(p);
     for (struct use *u = p->uses; u; u = u->hh.next)
-        u->n_visitors = 0;
+        u->n_visitors = u->n_old = 0;
     for (const struct visitor *v = p->visitors; v; v = v->next) {
-        struct use *u = v->grant ? use_of(p, v->grant->name) : NULL;
+        struct use *u = v->grant ? note_use(p, v) : NULL;
 
         if (!u)
             continue;
         u->n_visitors += counts(v);
-        u->time_s = now_s;
-        p->has_new_uses = true;
+        u->n_old += counts(v) && v->secret != v->grant->rules.secrets;
     }
 }
 
@@ -189,7 +198,8 @@ int parts_tell(struct replica *r, struct buf *out)
     pthread_mutex_lock(&p->lock);
     count_visitors(p);
     for (const struct use *u = p->uses; !err && u && has_room(out); u = u->hh.next)
-        err = buf_printf(out, "%s %" PRId64 " %u\n", u->name, u->time_s, u->n_visitors);
+        err = buf_printf(out, "%s %" PRId64 " %u %u %" PRId64 " %" PRId64 "\n", u->name, u->time_s,
+                         u->n_visitors, u->n_old, u->old_used_s, u->old_until_s);
     /* A follower's reports have to stand in a row: that decides which tokens see its reason. */
     for (const struct visitor *v = p->visitors; v; v = v->next)
         for (size_t i = 0; !err && v->grant && v->report && i < v->n_views && has_room(out); i++)
@@ -203,11 +213,14 @@ int parts_tell(struct replica *r, struct buf *out)
 void parts_count(struct parts *p, struct follower_counts *counts)
 {
     pthread_mutex_lock(&p->lock);
-    for (const struct visitor *v = p->visitors; v; v = v->next)
-        if (v->grant && v->report)
-            follower_count(counts,
-                           v->report->report->missing ? "refused" : v->report->report->state,
-                           (clock_boottime_ns() - v->heard_ns) / SECOND);
+    for (const struct visitor *v = p->visitors; v; v = v->next) {
+        if (!v->grant || !v->report)
+            continue;
+        counts->token_until_s = part_earlier(
+            counts->token_until_s, part_earlier(v->grant->rules.until_s, v->secret->until_s));
+        follower_count(counts, v->report->report->missing ? "refused" : v->report->report->state,
+                       (clock_boottime_ns() - v->heard_ns) / SECOND);
+    }
     absent_count(p, counts);
     pthread_mutex_unlock(&p->lock);
 }

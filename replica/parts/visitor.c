@@ -265,6 +265,11 @@ void visitor_serve(struct parts *p, struct visitor *v, uint32_t events)
     if (v->stage == VISITOR_GONE)
         return;
     v->has_closed = (events & (EPOLLERR | EPOLLRDHUP)) == EPOLLRDHUP;
+    /* A follower may have said that it departs, and have given up waiting for the answer. */
+    if (events & EPOLLRDHUP && v->report && !talk_receive(&v->talk, &why))
+        take_calls(p, v);
+    if (v->stage == VISITOR_GONE)
+        return;
     if (events & (EPOLLERR | EPOLLHUP | EPOLLRDHUP)) /* so no handshake is spent on it */
         err = QE_IO;
     else

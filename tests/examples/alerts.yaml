@@ -38,3 +38,14 @@ tests:
         eval_time: 20m
         exp_samples:
           - {labels: '{alertname="QuorumfsClusterGone",cluster="prod",severity="critical"}', value: 1}
+  # The tokens of followers expire in 13 days, in 15 days, and never.
+  - interval: 1m
+    input_series:
+      - {series: 'quorumfs_followers_token_end_timestamp_seconds{instance="a"}', values: 1123200x20}
+      - {series: 'quorumfs_followers_token_end_timestamp_seconds{instance="b"}', values: 1296000x20}
+      - {series: 'quorumfs_followers_token_end_timestamp_seconds{instance="c"}', values: 0x20}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="QuorumfsFollowerToken",alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{instance="a"}', value: 1}

@@ -5,12 +5,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "fs/cmd/base/path.h"
 #include "fs/cmd/base/show.h"
 #include "fs/cmd/base/table.h"
 #include "fs/cmd/endpoint/endpoint.h"
+#include "replica/lines.h"
 #include "store/store.h"
 
 enum { NAME, STATE, CONNECTIONS, USED, UNTIL, FIELDS };
@@ -27,7 +29,7 @@ static const char *cut_field(char *rules, const char *head)
 
 static bool parse(char *line, struct listed_part *p)
 {
-    char *field[FIELDS];
+    char *field[FIELDS], *rest;
 
     for (int i = 0; i < FIELDS; i++)
         if (!(field[i] = strsep(&line, "\t")))
@@ -39,6 +41,9 @@ static bool parse(char *line, struct listed_part *p)
                               .until_s = strtoll(field[UNTIL], NULL, 10),
                               .rules = line ? line : ""};
     p->via = cut_field(line, "\tvia ");
+    p->old_connections = strtoll(cut_field(line, "\told-secret "), &rest, 10);
+    p->old_used_s = strtoll(rest, &rest, 10);
+    p->old_until_s = strtoll(rest, NULL, 10);
     p->since = strtoll(cut_field(line, "\tsince "), NULL, 10);
     return true;
 }
@@ -102,6 +107,21 @@ const char *parts_time_text(struct client *c, int64_t time_s)
     return client_format(c, "%s", show_time(time_s % INT64_C(9000000000) * 1000000000, text));
 }
 
+const char *parts_expiry_warning(struct client *c, const struct listed_part *p)
+{
+    if (p->old_connections && part_expires_soon(p->old_until_s, time(NULL)))
+        return client_format(c,
+                             "an old secret of the token \"%s\" is in use, and expires at %s: give "
+                             "its users the new file",
+                             p->name, parts_time_text(c, p->old_until_s));
+    if (p->connections && part_expires_soon(p->until_s, time(NULL)))
+        return client_format(c,
+                             "the token \"%s\" is in use, and expires at %s: renew it with "
+                             "quorumfs token update %s --for TIME",
+                             p->name, parts_time_text(c, p->until_s), p->name);
+    return NULL;
+}
+
 static const char *rules_text(struct client *c, const struct listed_part *p)
 {
     struct buf text = {0};
@@ -155,6 +175,11 @@ struct json_object *parts_json(struct client *c, const struct listed_parts *all)
         show_json_number(one, "connections", p->connections);
         show_json_number(one, "last_used", p->used_s);
         show_json_number(one, "until", p->until_s);
+        if (p->old_used_s) {
+            show_json_number(one, "old_secret_connections", p->old_connections);
+            show_json_number(one, "old_secret_last_used", p->old_used_s);
+            show_json_number(one, "old_secret_until", p->old_until_s);
+        }
         if (p->since)
             show_json_number(one, "since", p->since);
         if (*p->via)

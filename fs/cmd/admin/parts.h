@@ -9,6 +9,7 @@ struct json_object;
 struct listed_part { /* its strings are the client's */
     const char *name, *state;
     int64_t connections, used_s, until_s;
+    int64_t old_connections, old_used_s, old_until_s; /* of an old secret that was used; else 0 */
     int64_t since;
     const char *via;
     const char *rules; /* with a tab between two; of a void one, why it is */
@@ -26,6 +27,8 @@ const struct listed_part *parts_find(const struct listed_parts *all,
 const char *parts_time_text(struct client *c, int64_t time_s);
 /* Whether it may read that path, or something below it. */
 bool parts_concern(struct client *c, const struct listed_part *p, const char *path);
+/* A sentence if it has connections that will soon be cut off by an expiry; else NULL. */
+const char *parts_expiry_warning(struct client *c, const struct listed_part *p);
 void parts_print(struct client *c, const struct listed_parts *all);
 struct json_object *parts_json(struct client *c, const struct listed_parts *all);
 

@@ -26,6 +26,7 @@
 #include "fs/common/report/majority.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
+#include "replica/lines.h"
 
 enum { ANSWER_WAIT_MS = 5000, LOOK_AGAIN_MS = 200, MOUNTS_MAX = 256 };
 
@@ -149,6 +150,27 @@ static void print_place(const struct report *r)
     putchar('\n');
 }
 
+/* Only a roll call tells which tokens are in use, and only root may make one. It is left out while
+ * members may be slow to answer. */
+static void print_expiries(struct client *c, const struct report *r)
+{
+    enum { SHOWN_MAX = 5 };
+    struct listed_parts all;
+    size_t n = 0;
+
+    if (!part_expires_soon(number_of(r, "next_token_expiry"), time(NULL)) || *r->problems ||
+        parts_list(c, &all))
+        return;
+    for (size_t i = 0; i < all.n; i++) {
+        const char *warning = parts_expiry_warning(c, &all.list[i]);
+
+        if (warning && n++ < SHOWN_MAX)
+            printf("  note: %s\n", warning);
+    }
+    if (n > SHOWN_MAX)
+        printf("  note: %zu more expire soon: see quorumfs token list\n", n - SHOWN_MAX);
+}
+
 static void print_notes(struct client *c, const struct report *r)
 {
     const int64_t voters = number_of(r, "voters"), level = number_of(r, "next_level");
@@ -201,6 +223,7 @@ static void print_text(struct client *c, const struct report *r)
         print_place(r);
     } else {
         print_notes(c, r);
+        print_expiries(c, r);
         member_list_print(c, &members, 2);
     }
     if (c->columns)

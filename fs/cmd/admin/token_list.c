@@ -76,6 +76,10 @@ static void add_token(struct table *table, const struct listed_part *p)
         rule = strncmp(rule, "write ", 6) ? rule : client_format(c, "announce %s", rule + 6);
         buf_printf(&rights, "%s%s", rule, rest ? ", " : "");
     }
+    if (p->old_used_s)
+        buf_printf(&rights, " (old secret: last used %s, expires %s)",
+                   p->old_connections ? "now" : short_time(c, p->old_used_s),
+                   short_time(c, p->old_until_s));
     table_add(table, (struct table_row){.cells = {p->name, state, short_time(c, p->until_s),
                                                   p->connections ? "now" : short_time(c, p->used_s),
                                                   buf_cstr(&rights)}});

@@ -99,6 +99,11 @@ static bool parse(char *line, struct follower_report *r)
     while (r->state < FOLLOWER_SILENT && strcmp(field[STATE], reports_state_name(r->state)) != 0)
         r->state++;
     r->life = follower_life_of(field[STATE], r->age_s);
+    if (r->machine && !strcmp(field[STATE], "overflow")) {
+        r->silence = SILENCE_OVERFLOW;
+        r->life = FOLLOWER_LOST;
+        return true;
+    }
     if (r->life == FOLLOWER_STARTING)
         r->state = FOLLOWER_BUSY;
     return r->state < FOLLOWER_SILENT || follower_life_of(field[STATE], 0) != FOLLOWER_RUNNING;

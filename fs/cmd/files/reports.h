@@ -21,6 +21,8 @@ struct follower_report {
     enum follower_life life;
     bool was_running; /* when a wait began */
     bool is_cut_off;  /* since then; this is its last report */
+    /* Why it cannot answer. With an overflow, the report stands for all that found no room. */
+    enum { SILENCE_UNEXPLAINED, SILENCE_EXPIRED, SILENCE_OVERFLOW } silence;
     const char *path;
     const char *links; /* the symbolic links of the tree that lead to `path`, each with a newline */
     int64_t runs;      /* the revision of its good copy; 0: it has none */

@@ -97,6 +97,14 @@ static bool is_revoked(struct client *c, struct listed_parts *tokens,
     return !parts_find(tokens, f->host);
 }
 
+/* After is_revoked. */
+static bool has_expired(const struct listed_parts *tokens, const struct follower_report *f)
+{
+    const struct listed_part *token = f->machine ? NULL : parts_find(tokens, f->host);
+
+    return token && !strcmp(token->state, "ended");
+}
+
 /* Of two reports of one process. The member that a follower has left may not know yet. */
 static bool is_newer(const struct follower_report *x, const struct follower_report *y)
 {
@@ -121,6 +129,8 @@ static void settle_lost(struct rollout *r)
 
             for (size_t j = first; !is_settled && j < end; j++)
                 is_settled = follower_supersedes(all[j].life, all[j].age_s, all[i].age_s);
+            if (!is_settled && has_expired(&tokens, &all[i]))
+                all[i].silence = SILENCE_EXPIRED;
             if (!is_settled || all[i].life != FOLLOWER_LOST)
                 continue;
             all[i].life = FOLLOWER_DEPARTED;
@@ -151,21 +161,51 @@ int rollout_begin(struct client *c, const char *path, const struct trust *trust,
     return 0;
 }
 
+static struct listed_parts list_tokens(struct client *c)
+{
+    const char *root = endpoint_rules(c)->root;
+    struct listed_parts all = {0};
+
+    if ((!root || !access(client_format(c, "%s/" STORE_PARTS, root), F_OK)) && parts_list(c, &all))
+        buf_clear(c->why); /* the list is empty then */
+    return all;
+}
+
 /* Counts the lines that may read the path and have no follower, if they were in use at that time or
  * later. */
-static size_t lines_away(struct rollout *r, int64_t since_s)
+static size_t count_away(struct rollout *r, struct listed_parts all, int64_t since_s)
 {
-    const char *root = endpoint_rules(r->c)->root;
-    struct listed_parts all = {0};
     size_t n = 0;
 
-    if ((!root || !access(client_format(r->c, "%s/" STORE_PARTS, root), F_OK)) &&
-        parts_list(r->c, &all))
-        buf_clear(r->c->why); /* the list is empty then */
     for (size_t i = 0; i < all.n; i++)
         n += all.list[i].connections == 0 && all.list[i].used_s >= since_s &&
              !strcmp(all.list[i].state, "ok") && parts_concern(r->c, &all.list[i], r->path);
     return n;
+}
+
+static size_t lines_away(struct rollout *r, int64_t since_s)
+{
+    return count_away(r, list_tokens(r->c), since_s);
+}
+
+/* Counts the unused tokens as away, and warns of the first few that followers will lose soon. */
+static void review_tokens(struct rollout *r)
+{
+    enum { WARNINGS_MAX = 5 };
+    const struct listed_parts all = list_tokens(r->c);
+    size_t n = 0;
+
+    r->known.n_away += count_away(r, all, 0);
+    for (size_t i = 0; i < all.n && n < WARNINGS_MAX; i++) {
+        const char *warning = parts_expiry_warning(r->c, &all.list[i]);
+        bool is_used = false;
+
+        for (size_t j = 0; warning && !is_used && j < r->known.n; j++)
+            is_used = !r->known.list[j].machine && !strcmp(r->known.list[j].host, all.list[i].name);
+        if (is_used)
+            client_warn("%s", warning);
+        n += is_used;
+    }
 }
 
 /* The last change of a path behind `after`, up to `last`; 0: there is none. If the log cannot tell,
@@ -232,6 +272,10 @@ static void judge(struct rollout *r, struct follower_report *f, int64_t rev, int
         f->life = FOLLOWER_LOST;
     if (f->life == FOLLOWER_LOST)
         f->state = FOLLOWER_SILENT;
+    if (f->silence == SILENCE_EXPIRED)
+        f->why = "this token has expired: renew it with quorumfs token update, or revoke it";
+    if (f->silence == SILENCE_OVERFLOW)
+        f->why = "this mount has more followers than it keeps reports of: let some use a token";
     f->due_in_s = f->state == FOLLOWER_DUE && f->due_in_s > f->age_s ? f->due_in_s - f->age_s : 0;
     r->due_in_s = f->due_in_s > r->due_in_s ? f->due_in_s : r->due_in_s;
 }
@@ -371,8 +415,9 @@ static const char *host_text(struct client *c, const struct follower_report *f)
 
 static const char *failure_text(struct client *c, const struct follower_report *f)
 {
-    return one_line(c, client_format(c, "%s: %s", host_text(c, f),
-                                     f->state == FOLLOWER_SILENT ? "no answer" : f->why));
+    return one_line(
+        c, client_format(c, "%s: %s", host_text(c, f),
+                         f->state == FOLLOWER_SILENT && !f->silence ? "no answer" : f->why));
 }
 
 void rollout_print(const struct rollout *r)
@@ -479,7 +524,7 @@ static int forget_lost(struct rollout *r)
     for (struct follower_report *f = r->known.list; f < r->known.list + r->known.n; f++) {
         int error;
 
-        if (f->life != FOLLOWER_LOST)
+        if (f->life != FOLLOWER_LOST || f->silence == SILENCE_OVERFLOW)
             continue;
         if (f->machine && f->machine != self) {
             client_warn("only %s can forget \"%s\": there, as root, write that name to "
@@ -514,7 +559,7 @@ int client_rollout(struct client *c)
     if (c->option[CLIENT_FORGET] && forget_lost(&r))
         return OPTS_EXIT_FAILED;
     judge_all(&r, head, false);
-    r.known.n_away += lines_away(&r, 0);
+    review_tokens(&r);
     if (c->option[CLIENT_JSON])
         show_json(rollout_json(&r));
     else if (c->columns)
@@ -530,6 +575,8 @@ int client_rollout(struct client *c)
  * whatever becomes of it. */
 static void remember(struct follower_report *last, struct follower_report *now)
 {
+    if (now->silence == SILENCE_EXPIRED) /* the change is not to blame, so nobody waits for it */
+        return;
     if (now->life == FOLLOWER_DEPARTED) {
         last->life = FOLLOWER_DEPARTED;
     } else if (now->life == FOLLOWER_LOST && last->life == FOLLOWER_RUNNING) {
@@ -618,6 +665,12 @@ static int conclude(struct rollout *r)
     if (refused || late)
         return client_fail(r->c, "revision %" PRId64 " %s", r->rev,
                            refused ? "was refused" : "was not taken in time");
+    for (size_t i = 0; i < r->known.n; i++)
+        if (r->known.list[i].silence == SILENCE_OVERFLOW && decides(r, &r->known.list[i]))
+            return client_fail(r->c,
+                               "revision %" PRId64
+                               " is not confirmed (%s has too many followers to hear them all)",
+                               r->rev, r->known.list[i].host);
     if (first_in(r, FOLLOWER_RUNS, false))
         return 0;
     if (other && (!deciding || other->state == FOLLOWER_RUNS))
@@ -698,7 +751,7 @@ int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, boo
     if (shows)
         printf("\r\033[K");
     if (is_over) {
-        r->known.n_away += lines_away(r, 0);
+        review_tokens(r);
         pass_warning_on(r);
         return conclude(r);
     }

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/cmd/admin/parts.h"
 #include "fs/cmd/base/path.h"
 #include "fs/cmd/endpoint/endpoint.h"
 #include "fs/cmd/endpoint/request/exchange.h"
@@ -34,9 +35,10 @@ struct remote {
         requests;    /* a second connection, for a revision with --now that is not the newest */
     int64_t hurried; /* the last such revision that is known */
     bool may_hide_hurried;
-    uint64_t missing;    /* as in parts.proto */
-    uint32_t process;    /* random; in its reports */
-    uint64_t report_sum; /* of the last one that this member has got */
+    uint64_t missing;                 /* as in parts.proto */
+    uint32_t process;                 /* random; in its reports */
+    int64_t warned_s, warned_until_s; /* when it last warned of an expiry, and of which */
+    uint64_t report_sum;              /* of the last one that this member has got */
 };
 
 static int fail(struct remote *r, int err, struct buf *why)
@@ -137,6 +139,21 @@ static bool is_hurried(const struct remote *r, const struct part_news *got)
                             : got->is_hurried && !got->shows_hurried;
 }
 
+static void warn_of_expiry(struct remote *r)
+{
+    enum { REPEAT_S = 86400 };
+    const int64_t until_s = part_until(r->conn.caller), now_s = clock_realtime_ns() / SECOND;
+
+    if (!part_expires_soon(until_s, now_s) ||
+        (until_s == r->warned_until_s && now_s < r->warned_s + REPEAT_S))
+        return;
+    client_warn("this follower's secret of the token \"%s\" expires at %s, and it gets no changes "
+                "after that",
+                r->conn.token.name, parts_time_text(r->source.c, until_s));
+    r->warned_s = now_s;
+    r->warned_until_s = until_s;
+}
+
 static int ask(struct remote *r, int wait_ms, struct source_news *news)
 {
     struct source *s = &r->source;
@@ -144,8 +161,13 @@ static int ask(struct remote *r, int wait_ms, struct source_news *news)
     struct buf why = {0};
     const int err = part_ask(r->conn.caller, wait_ms, &r->listing, note_touched, s, &got, &why);
 
+    if (err == QE_INTR && *s->ending) { /* it departs on this connection */
+        buf_fini(&why);
+        return client_fail(s->c, "interrupted");
+    }
     if (err)
         return fail(r, err, &why);
+    warn_of_expiry(r);
     if (!got.rev) { /* a member that ends each connection at once must not be called at once */
         r->conn.failures = 0;
         return 0;
@@ -322,7 +344,7 @@ static void keep_vanished(struct source *s, const struct side *tree, struct chan
 
 /* ---- The rest ---- */
 
-/* The signal has ended the connection, so that member takes this follower for lost. Another member
+/* If the connection has ended, that member takes this follower for lost. Another member
  * can say otherwise only while it runs, and not in release 0.5.0. */
 static bool reconnect_to_depart(struct remote *r, const struct follower_report *f)
 {
@@ -336,7 +358,7 @@ static bool reconnect_to_depart(struct remote *r, const struct follower_report *
 }
 
 /* The member knows by the connection that the follower lives, so nothing is repeated. */
-static void report(struct source *s, const struct follower_report *f)
+static void send_report(struct source *s, const struct follower_report *f)
 {
     struct remote *r = (struct remote *)s;
     const char *line = r->conn.caller || reconnect_to_depart(r, f) ? reports_line(s->c, f) : NULL;
@@ -362,6 +384,19 @@ static void report(struct source *s, const struct follower_report *f)
         &why);
     if (err && fail(r, err, &why))
         buf_clear(s->c->why); /* the next `await` fails */
+}
+
+/* A broken connection may be noticed only by the last report. */
+static void report(struct source *s, const struct follower_report *f)
+{
+    struct remote *r = (struct remote *)s;
+    const bool was_connected = r->conn.caller;
+
+    send_report(s, f);
+    if (!was_connected || r->conn.caller || f->life != FOLLOWER_DEPARTED)
+        return;
+    r->report_sum = 0;
+    send_report(s, f);
 }
 
 static bool is_renewed(struct source *s)

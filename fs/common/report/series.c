@@ -192,6 +192,8 @@ static void add_followers(struct replica *replica, struct buf *out)
     series_gauge(out, "quorumfs_followers_refused",
                  "Those of them that have refused the newest revision.", n.refused);
     series_gauge(out, "quorumfs_followers_silent", "Those of them that are lost.", n.lost);
+    series_gauge(out, "quorumfs_followers_token_end_timestamp_seconds",
+                 "When the first of their tokens expires; 0: never.", n.token_until_s);
 }
 
 void series_of_member(struct replica *replica, const struct fs_options *opt, struct buf *out)

@@ -30,6 +30,7 @@ struct control_facts { /* what `status` and `metrics` tell of this member */
     char cluster[2 * STORE_CLUSTER_ID_SIZE + 1];
     int64_t uptime_s;
     int64_t history_since_s; /* Unix time of the oldest change that is kept; 0: there is none */
+    int64_t token_expiry_s;
     pid_t keeper;
     uint64_t failed_commits, dropped_writes, lock_repairs, old_reads;
     int next_level;    /* to which the cluster could be raised now; 0: none */

@@ -31,6 +31,7 @@ struct listed {
     UT_hash_handle hh;
     char name[PART_NAME_MAX + 1];
     int64_t used_s, n_connections;
+    int64_t n_old, old_used_s, old_until_s; /* the same for old secrets, and the expiry of one */
 };
 
 struct listing {
@@ -54,6 +55,19 @@ static bool note_name(void *data, const void *name, size_t len, uint64_t ino)
     return true;
 }
 
+/* A member of 0.6.0 sends none of these fields. */
+static void add_old_use(struct listed *x, char *fields)
+{
+    int64_t used_s;
+
+    x->n_old += strtol(fields, &fields, 10) & INT32_MAX;
+    used_s = strtoll(fields, &fields, 10);
+    if (used_s <= x->old_used_s)
+        return;
+    x->old_used_s = used_s;
+    x->old_until_s = strtoll(fields, NULL, 10);
+}
+
 static void add_uses(struct listed *all, struct buf *uses)
 {
     char *rest = *buf_cstr(uses) ? (char *)uses->data : NULL;
@@ -67,7 +81,8 @@ static void add_uses(struct listed *all, struct buf *uses)
         if (!x || !line)
             continue;
         x->used_s = used_s > x->used_s ? used_s : x->used_s;
-        x->n_connections += strtol(line, NULL, 10) & INT32_MAX;
+        x->n_connections += strtol(line, &line, 10) & INT32_MAX;
+        add_old_use(x, line);
     }
 }
 
@@ -101,6 +116,10 @@ static int append_listed(const struct service *sv, const struct listed *x, struc
         err = append_rule(&rules.list[i], out);
     if (!err && !unfit && rules.since)
         err = buf_printf(out, "\tsince %" PRId64, rules.since);
+    if (!err && !unfit && rules.n_secrets > 1 &&
+        x->old_until_s > replica_time_ns(sv->replica) / SECOND)
+        err = buf_printf(out, "\told-secret %" PRId64 " %" PRId64 " %" PRId64, x->n_old,
+                         x->old_used_s, x->old_until_s);
     if (!err && !unfit && store_address_ok(rules.via))
         err = buf_printf(out, "\tvia %s", rules.via);
     part_rules_fini(&rules);

@@ -49,6 +49,7 @@ void control__facts(const struct service *sv, struct control_facts *out)
     out->uptime_s = (clock_boottime_ns() - sv->started_ns) / 1000000000;
     if (sv->mount)
         sv->describe_mount(sv->mount, out);
+    out->token_expiry_s = replica_next_token_expiry(sv->replica);
     out->history_since_s = history_since_s(sv, out->glance.compacted);
     out->may_fail = health_may_fail(sv->replica);
     out->next_level = out->is_reader ? 0 : control__higher_level(sv);
@@ -110,6 +111,7 @@ static size_t status_fields(const struct control_facts *f, struct status_field o
         {"checksums", g->has_sums ? "yes" : "no", 0},
         {"scrubs", NULL, (int64_t)s->scrubs},
         {"clock_error", NULL, s->clock_error_ns / 1000000000},
+        {"next_token_expiry", NULL, f->token_expiry_s},
     };
     _Static_assert(sizeof fields / sizeof *fields <= FIELDS_MAX, "FIELDS_MAX is too small");
 
