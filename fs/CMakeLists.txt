@@ -83,6 +83,7 @@ add_library(qfs_fs STATIC
     cmd/follow/clone.c
     cmd/follow/edits.c
     cmd/follow/follow.c
+    cmd/follow/hangup.c
     cmd/follow/hook.c
     cmd/follow/manifest.c
     cmd/follow/mirror.c

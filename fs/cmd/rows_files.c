@@ -226,7 +226,8 @@ const struct command rows_files[] = {
               "--file FILE",
      .summary = "Keeps a checked local copy of a path up to date.",
      .text = "The local directory DIR is a copy of PATH. If the check or the reload fails, the "
-             "last good revision stays or comes back.\n",
+             "last good revision stays or comes back. Both find the changed names in the file "
+             "$QUORUMFS_CHANGES. SIGHUP rereads --file, and undoes local edits.\n",
      .options =
          {{CLIENT_PLAIN, 0, "plain", NULL,
            "writes ordinary files, as rsync does. DIR may hold other files, and PATH may be one "

@@ -100,6 +100,44 @@ hurry() {
 
 @test "--now belongs to one revision, also for a follower that was offline" { in_each_way hurry; }
 
+changed_names() {
+    local note="LC_ALL=C sort \$QUORUMFS_CHANGES | xargs -d '\n' >>$PWD/names"
+    once
+    echo 2 >"$tree/d/f"
+    mv "$tree/top" "$tree/"$'a\nb'
+    fails_with 'the reload failed' once --check "$note" --reload "$note; test -e top"
+    same 'told to the check, the reload and the way back' "$(uniq -c names | tr -s ' ')" ' 3 a\nb d/f top'
+    once --reload 'kill -9 $PPID' || true
+    fails_with 'the check failed' once --check false --reload "$note"
+    same 'told after a crash' "$(tail -n 1 names)" '. a\nb d d/f top'
+}
+
+@test "the check and the reload learn which names have changed" { in_each_way changed_names; }
+
+hangup() {
+    local reload="RELOAD='echo \$WORD \$(cat \$QUORUMFS_CHANGES) >$PWD/said'"
+    printf '%s\n' WORD=old FILE_MODE=600 "$reload" "CHECK='kill -HUP \$PPID'" >unit.conf
+    start --file unit.conf
+    reports '1 runs it'
+    printf '%s\n' WORD=new "$reload" >new.conf
+    mv new.conf unit.conf
+    rm "$live/top"
+    kill -HUP "$job"
+    wait_until 60 eval '[ "$(stat -Lc %a "$live/top")" = 644 ]'
+    reports '1 runs it'
+    printf '%s\n' WORD=bad DELAY=soon >new.conf
+    mv new.conf unit.conf
+    echo edited >"$live/d/f"
+    kill -HUP "$job"
+    wait_until 60 grep -x 'new d/f' said
+    holds "$live/d/f" '1\n'
+    wait_until 60 grep 'the old settings stay: .*soon' "$S/out"
+    stop
+}
+
+# bats test_tags=slow
+@test "SIGHUP rereads the file unless that is bad, undoes local edits, and ends no check" { in_each_way hangup; }
+
 coming_and_going() {
     start --reload "test -e $PWD/service"
     wait_until 60 eval "quorumfs rollout '$tree' --json | grep 'starting.*the reload failed'"

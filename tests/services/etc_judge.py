@@ -92,6 +92,15 @@ class Trial:
         self.note_good(self.newest)
         self.settle()
 
+    def delete_and_reload(self) -> None:
+        self.steps.append("reload")
+        show = f"systemctl show -P MainPID {self.unit}"
+        enter = f". /etc/quorumfs/follow/{self.service.name}.conf && cd $TO"
+        pid = self.container.run(show)
+        self.container.run(f"{enter} && rm README.md && systemctl reload {self.unit}")
+        assert becomes(lambda: self.container.ask(f"{enter} && test -e README.md"), 120, 0.3)
+        assert self.container.run(show) == pid, "the reload has ended the follower"
+
     def remove_all(self) -> None:
         self.steps.append("no file")
         quorumfs("rm", "-r", self.path)
@@ -162,6 +171,7 @@ class Trial:
         for kind in KINDS:
             self.step(kind)
         self.step("good", kills=True)
+        self.delete_and_reload()
         self.remove_all()
         self.publish_good()
 

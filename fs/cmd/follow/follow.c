@@ -6,6 +6,7 @@
  * nothing depends on what revision numbers meant before. It is also compared while the copy has
  * something that the reload has built (built.h). */
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
@@ -17,7 +18,10 @@
 #include "fs/cmd/files/owner.h"
 #include "fs/cmd/follow/built.h"
 #include "fs/cmd/follow/follower.h"
+#include "fs/cmd/follow/hangup.h"
 #include "fs/cmd/follow/survey.h"
+#include "fs/cmd/follow/top_links.h"
+#include "fs/cmd/follow/walk.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
@@ -148,7 +152,7 @@ static int await_quiet(struct follower *f)
     struct source_news news = {0};
     int status = 0;
 
-    while (!status && !ending) {
+    while (!status && !ending && !hangup_has_come()) {
         const int64_t quiet_ns = f->changed_ns + (f->is_removal ? REMOVAL_NS : QUIET_NS);
         const int64_t now_ns = clock_boottime_ns();
 
@@ -164,11 +168,51 @@ static int await_quiet(struct follower *f)
 
 /* ---- Taking a revision ---- */
 
+static void add_names(struct manifest *names, const struct comparison *k)
+{
+    for (size_t i = 0; i < k->changes.n; i++)
+        manifest_add(names, side_below(k->old, k->changes.list[i].path));
+}
+
+static int add_walked(struct walk *w, const char *name, mode_t type)
+{
+    (void)name, (void)type;
+    manifest_add(w->data, buf_cstr(&w->path));
+    return 0;
+}
+
+/* For when it is not known what the service has loaded. */
+static void note_all_changed(struct follower *f)
+{
+    struct walk w = {.enter = add_walked, .data = &f->changed};
+    char copy[MIRROR_NAME_SIZE] = "";
+
+    if (readlinkat(f->mirror.fd, MIRROR_DATA, copy, sizeof copy - 1) < 0 ||
+        walk(&w, f->mirror.fd, copy))
+        client_warn("the reload may not learn of all changed names");
+}
+
+static int check(struct follower *f, const struct comparison *k, int64_t rev)
+{
+    const char *dir = client_format(f->c, "%s/%s", f->mirror.shelf.path, f->mirror.next);
+    struct manifest names = {0};
+    int status;
+
+    add_names(&names, k);
+    status = hook_run(f->c, &f->opt.check, dir, rev, &names);
+    manifest_fini(&names);
+    return status;
+}
+
 static int reload(struct follower *f, int64_t rev)
 {
     const char *root = f->plain.manifest.root;
+    const int status =
+        hook_run(f->c, &f->opt.reload, root ? root : f->mirror.dir, rev, &f->changed);
 
-    return hook_run(f->c, &f->opt.reload, root ? root : f->mirror.dir, rev);
+    if (!status)
+        manifest_fini(&f->changed);
+    return status;
 }
 
 /* With --plain, it first makes DIR equal to the good copy, as far as it can, and reloads if that
@@ -219,7 +263,15 @@ static bool go_back(struct follower *f, const struct comparison *k)
 
     if (!*m->good)
         return go_back_to_originals(f);
-    return !mirror_go_back(m, k) && !use_good(f, needs_reload);
+    if (!k)
+        note_all_changed(f);
+    else if (needs_reload)
+        add_names(&f->changed, k);
+    if (mirror_go_back(m, k))
+        return false;
+    if (!k)
+        note_all_changed(f);
+    return !use_good(f, needs_reload);
 }
 
 /* A failed reload disturbs the service. So it is tried again only if the good copy could not be
@@ -234,8 +286,7 @@ static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for
     status = mirror_prepare(m, k, rev);
     if (!status) {
         survey_warn_of_links(k);
-        status = hook_run(f->c, &f->opt.check, client_format(f->c, "%s/%s", m->shelf.path, m->next),
-                          rev);
+        status = check(f, k, rev);
     }
     if (status)
         return status;
@@ -246,6 +297,7 @@ static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for
         (void)go_back(f, k);
         return status;
     }
+    add_names(&f->changed, k);
     status = reload(f, rev);
     if (!status && f->opt.reload.command && !f->plain.c)
         built_record(m, k);
@@ -378,6 +430,39 @@ static const char *dir_of(const struct follower *f)
     return f->plain.c ? f->plain.dir : f->mirror.dir;
 }
 
+static int repair(struct follower *f)
+{
+    if (f->plain.c)
+        return use_good(f, f->owes_reload);
+    if (top_links_are_whole(&f->mirror))
+        return 0;
+    if (top_links_set(&f->mirror))
+        return client_fail(f->c, "cannot make the links of the copy");
+    note_all_changed(f);
+    return use_good(f, true);
+}
+
+/* The next round compares all, and tries a refused revision again, as after a start. */
+static void obey_hangup(struct follower *f)
+{
+    struct client *c = f->c;
+
+    if (!hangup_take())
+        return;
+    if (follow_options_reread(&f->opt))
+        client_warn("the old settings stay: %s", buf_cstr(c->why));
+    buf_clear(c->why);
+    hook_introduce(&f->opt.check);
+    hook_introduce(&f->opt.reload);
+    if (*f->mirror.good && is_in_place(f) && repair(f))
+        client_warn("local changes are not all undone: %s", buf_cstr(c->why));
+    buf_clear(c->why);
+    source_forget_touched(f->source, true);
+    buf_clear(&f->refusal);
+    f->refused_sum = 0;
+    f->next_ns = 0;
+}
+
 /* The look for local edits takes no time of its own: a burst has to end anyway. */
 static int follow_round(struct follower *f)
 {
@@ -394,7 +479,7 @@ static int follow_round(struct follower *f)
     status = await_quiet(f);
     if (!status && !is_in_place(f))
         status = client_fail(f->c, "somebody has removed or replaced it");
-    if (status || ending)
+    if (status || ending || hangup_has_come())
         return status;
     if (clock_boottime_ns() >= f->next_ns) {
         report(f, false);
@@ -417,6 +502,8 @@ static int open_mirror(struct follower *f)
                                   : mirror_open(c, c->words[1], &f->mirror, &interrupted);
 
     f->refused_sum = 0;
+    if (!status && f->plain.needs_reload && *f->mirror.good)
+        note_all_changed(f);
     if (!status && interrupted && !go_back(f, NULL)) {
         client_warn("the last switch was interrupted, and undoing it failed: %s", buf_cstr(c->why));
         buf_clear(c->why);
@@ -434,7 +521,7 @@ static void pause_source(struct source *s)
 {
     for (int64_t left_ns = s->retry_ns; left_ns > 0 && !ending; left_ns -= SECOND) {
         (void)poll(NULL, 0, (int)((left_ns < SECOND ? left_ns : SECOND) / MS));
-        if (s->kind->is_renewed && s->kind->is_renewed(s))
+        if (hangup_has_come() || (s->kind->is_renewed && s->kind->is_renewed(s)))
             break;
     }
 }
@@ -456,6 +543,7 @@ static int follow_for_ever(struct follower *f)
         if (status)
             return status;
         before = client_mark(c);
+        obey_hangup(f);
         status = begin(f);
         mark = client_mark(c);
         if (status && f->source->is_hopeless)
@@ -465,6 +553,7 @@ static int follow_for_ever(struct follower *f)
         lost = lost && status;
         while (!status && !ending) {
             client_release(c, mark);
+            obey_hangup(f);
             status = follow_round(f);
         }
         if (ending)
@@ -549,10 +638,11 @@ static int start(struct follower *f)
     f->started_ns = clock_boottime_ns();
     if (!status && c->option[CLIENT_PLAIN])
         status = plain_begin(c, &f->opt, &f->plain);
+    f->plain.changed = &f->changed;
     if (!status && c->option[CLIENT_LINE])
         status = source_of_token(c, &f->mirror, &f->source);
     else if (!status)
-        f->source = source_of_mount(c, f->opt.delay_ns);
+        f->source = source_of_mount(c, &f->opt.delay_ns);
     if (!status)
         status = open_mirror(f);
     if (status)
@@ -563,12 +653,25 @@ static int start(struct follower *f)
     return 0;
 }
 
+/* A follower that somebody has typed still ends when its terminal is closed. */
+static bool catches_hangup(const struct client *c)
+{
+    const int terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+
+    if (terminal >= 0)
+        close(terminal);
+    return !c->option[CLIENT_ONCE] && (terminal < 0 || c->option[CLIENT_FILE]);
+}
+
 int client_follow(struct client *c)
 {
     const struct sigaction action = {.sa_handler = note_signal};
     struct follower f = {.c = c, .mirror = {.fd = -1}};
-    int status = start(&f);
+    int status;
 
+    if (catches_hangup(c))
+        hangup_catch();
+    status = start(&f);
     sigaction(SIGTERM, &action, NULL);
     sigaction(SIGINT, &action, NULL);
     if (!status)
@@ -577,6 +680,8 @@ int client_follow(struct client *c)
         f.source->kind->close(f.source);
     buf_fini(&f.refusal);
     buf_fini(&f.warning);
+    manifest_fini(&f.changed);
+    follow_options_fini(&f.opt);
     mirror_close(&f.mirror);
     manifest_fini(&f.plain.manifest);
     if (ending) {

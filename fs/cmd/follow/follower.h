@@ -28,7 +28,8 @@ struct follower {
     int64_t owed_ns;     /* since when it owes that */
     bool awaits_service; /* its first reload has failed */
     bool has_warned_of_parent;
-    struct buf warning; /* about the good copy, for its reports */
+    struct manifest changed; /* only its names count: what has changed since the last good reload */
+    struct buf warning;      /* about the good copy, for its reports */
 };
 
 /* ---- attempt.c ---- */

@@ -9,10 +9,13 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "fs/cmd/base/show.h"
+#include "fs/cmd/follow/hangup.h"
 #include "store/base/clock.h"
 #include "store/base/fds.h"
 
@@ -71,6 +74,7 @@ static _Noreturn void become(const char *command, const char *dir, const char *r
 {
     const int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
 
+    hangup_block(false);
     if (setpgid(0, 0) || prctl(PR_SET_PDEATHSIG, SIGKILL) || dup2(null, STDIN_FILENO) < 0 ||
         dup2(output, STDOUT_FILENO) < 0 || dup2(output, STDERR_FILENO) < 0 || chdir(dir) ||
         setenv("PWD", dir, 1) || setenv("QUORUMFS_REVISION", rev, 1) ||
@@ -148,11 +152,49 @@ static const char *run(struct client *c, const struct hook *h, const char *dir, 
     return failure;
 }
 
-int hook_run(struct client *c, const struct hook *h, const char *dir, int64_t rev)
+/* The file lies in memory, so that a full disk does not stop the way back. Returns its descriptor,
+ * or -1 with errno. */
+static int offer_names(struct client *c, const struct manifest *changed)
+{
+    enum { FIRST_FD = 20 }; /* scripts use the lower ones for themselves */
+    const int made = memfd_create("changes", MFD_CLOEXEC);
+    const int fd = made < 0 ? -1 : fcntl(made, F_DUPFD, FIRST_FD);
+    int error = fd < 0 ? errno : 0;
+    struct buf text = {0};
+
+    if (made >= 0)
+        close(made);
+    for (const struct manifest_entry *x = changed->entries; x; x = x->hh.next) {
+        char *name = client_memory(show_escaped(*x->path ? x->path : "."));
+
+        client_memory(buf_printf(&text, "%s\n", name) ? NULL : c);
+        free(name);
+    }
+    if (!error)
+        error = fds_write_all(fd, text.data, text.len);
+    if (!error && setenv("QUORUMFS_CHANGES", client_format(c, "/dev/fd/%d", fd), 1))
+        error = errno;
+    buf_fini(&text);
+    if (error && fd >= 0)
+        close(fd);
+    errno = error;
+    return error ? -1 : fd;
+}
+
+int hook_run(struct client *c, const struct hook *h, const char *dir, int64_t rev,
+             const struct manifest *changed)
 {
     struct buf said = {0};
-    const char *failure = h->command ? run(c, h, dir, rev, &said) : NULL;
+    const char *failure;
+    int names;
 
+    if (!h->command)
+        return 0;
+    names = offer_names(c, changed);
+    if (names < 0)
+        return client_fail(c, "the %s cannot be started: %s", h->name, strerror(errno));
+    failure = run(c, h, dir, rev, &said);
+    close(names);
     if (failure && said.len > QUOTED_MAX)
         client_explain(c, "the %s %s%.*s ... %s", h->name, failure, QUOTED_MAX / 2, buf_cstr(&said),
                        buf_cstr(&said) + said.len - QUOTED_MAX / 2);

@@ -2,7 +2,7 @@
 #ifndef QFS_FS_CMD_FOLLOW_HOOK_H
 #define QFS_FS_CMD_FOLLOW_HOOK_H
 
-#include "fs/cmd/base/client.h"
+#include "fs/cmd/follow/manifest.h"
 
 struct hook {
     const char *name;    /* for messages */
@@ -12,8 +12,9 @@ struct hook {
 
 /* Runs it in `dir`, and passes its output on to stderr. If it takes too long, or this process gets
  * a signal that has a handler, its process group is killed. 0, or an exit status with a short
- * sentence that quotes the output. */
-int hook_run(struct client *c, const struct hook *h, const char *dir, int64_t rev);
+ * sentence that quotes the output. The command can read the names in `changed`. */
+int hook_run(struct client *c, const struct hook *h, const char *dir, int64_t rev,
+             const struct manifest *changed);
 /* Logs the command, or that there is none. */
 void hook_introduce(const struct hook *h);
 

@@ -13,13 +13,14 @@
 #include "fs/cmd/endpoint/endpoint.h"
 #include "fs/cmd/endpoint/mount/mount.h"
 #include "fs/cmd/endpoint/revision.h"
+#include "fs/cmd/follow/hangup.h"
 #include "fs/cmd/follow/source.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
 struct mounted {
     struct source source;
-    int64_t delay_ns;
+    const int64_t *delay_ns;
     int64_t ahead_ns;   /* of this machine's clock, beside the cluster's */
     char *path, *links; /* owned; `source` shows them */
     int report_error;   /* of the last one */
@@ -225,14 +226,14 @@ static void look_further_back(struct mounted *m, int64_t runs, struct source_new
     struct source_news older = {0};
     int64_t after;
 
-    if (m->delay_ns && runs && news->age_ns < m->delay_ns && !news->hurried)
+    if (*m->delay_ns && runs && news->age_ns < *m->delay_ns && !news->hurried)
         older = look_back(s, runs);
-    else if (!m->delay_ns && runs && !revision_find(s->c, "1s ago", true, &after))
+    else if (!*m->delay_ns && runs && !revision_find(s->c, "1s ago", true, &after))
         older = look_back(s, after);
     buf_clear(s->c->why);
-    if (m->delay_ns && older.hurried && older.hurried <= s->seen)
+    if (*m->delay_ns && older.hurried && older.hurried <= s->seen)
         news->hurried = older.hurried;
-    if (!m->delay_ns && older.is_removal) {
+    if (!*m->delay_ns && older.is_removal) {
         news->is_removal = true;
         news->age_ns = older.age_ns;
     }
@@ -263,11 +264,11 @@ static int begin(struct source *s, int64_t runs, struct source_news *news)
     endpoint_close(c);
     status = resolve(m, &has_moved);
     s->is_hopeless = status == OPTS_EXIT_USAGE;
-    if (!status && m->delay_ns)
+    if (!status && *m->delay_ns)
         status = read_clock_error(m);
-    then = client_format(c, "%" PRId64 "ms ago", (m->delay_ns + m->ahead_ns) / MS);
-    *news = (struct source_news){.age_ns = m->delay_ns, .has_others = true};
-    if (!status && (!m->delay_ns || revision_find(c, then, true, &s->seen))) {
+    then = client_format(c, "%" PRId64 "ms ago", (*m->delay_ns + m->ahead_ns) / MS);
+    *news = (struct source_news){.age_ns = *m->delay_ns, .has_others = true};
+    if (!status && (!*m->delay_ns || revision_find(c, then, true, &s->seen))) {
         buf_clear(c->why); /* if the history does not reach so far, the delay begins now */
         news->age_ns = 0;
         status = revision_head(c, &s->seen);
@@ -298,8 +299,11 @@ static int await(struct source *s, int64_t until_ns, struct source_news *news)
         if (n == sizeof streams / sizeof *streams)
             break;
     }
-    if (!status && left_ns > 0)
+    if (!status && left_ns > 0 && !hangup_has_come()) {
+        hangup_block(false);
         (void)poll(streams, n, (int)(left_ns / MS) + 1);
+        hangup_block(true);
+    }
     while (n-- > 0) {
         has_ended = has_ended || streams[n].revents & (POLLERR | POLLHUP);
         close(streams[n].fd);
@@ -346,7 +350,7 @@ static void close_source(struct source *s)
     free(m);
 }
 
-struct source *source_of_mount(struct client *c, int64_t delay_ns)
+struct source *source_of_mount(struct client *c, const int64_t *delay_ns)
 {
     static const struct source_kind kind = {begin,  await,        open_revision, NULL,
                                             report, close_source, NULL,          NULL};

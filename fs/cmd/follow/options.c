@@ -94,10 +94,25 @@ static int take_dir_mode(struct client *c, struct follow_options *out)
     return 0;
 }
 
-int follow_options_take(struct client *c, struct follow_options *out)
+static uint64_t sum_of_fixed(const struct client *c)
+{
+    const char *const texts[] = {c->words[0],
+                                 c->words[1],
+                                 c->option[CLIENT_PLAIN],
+                                 c->option[CLIENT_STATE],
+                                 c->option[CLIENT_LINE],
+                                 c->access_token};
+    uint64_t sum = 0;
+
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        sum = 31 * sum + (texts[i] ? part_hash(texts[i], strlen(texts[i])) : 0);
+    return sum;
+}
+
+static int take_all(struct client *c, struct follow_options *out)
 {
     int64_t timeout_ns = 30000 * MS;
-    const int status = c->option[CLIENT_FILE] ? unit_file_take(c) : 0;
+    const int status = c->option[CLIENT_FILE] ? unit_file_take(c, &out->variables) : 0;
 
     if (status)
         return status;
@@ -112,7 +127,78 @@ int follow_options_take(struct client *c, struct follow_options *out)
     if (endpoint_takes_token(c, c->words[0]) && c->option[CLIENT_ONCE] && out->delay_ns)
         return client_usage(c, "with a token, --delay counts from when the follower first saw a "
                                "change, so --once cannot have it");
+    out->fixed_sum = sum_of_fixed(c);
     out->check = (struct hook){"check", c->option[CLIENT_CHECK], timeout_ns};
     out->reload = (struct hook){"reload", c->option[CLIENT_RELOAD], timeout_ns};
     return 0;
+}
+
+int follow_options_take(struct client *c, struct follow_options *out)
+{
+    client_take_access_token(c);
+    out->typed = *c;
+    out->typed.kept = (struct buf){0};
+    return take_all(c, out);
+}
+
+void follow_options_fini(struct follow_options *opt)
+{
+    client_release(&opt->typed, 0);
+    buf_fini(&opt->typed.kept);
+}
+
+/* glibc never frees the strings of the environment. */
+static char **copy_environment(struct client *c)
+{
+    size_t n = 0;
+    char **copy;
+
+    while (environ && environ[n])
+        n++;
+    copy = client_keep(c, calloc(n + 1, sizeof *copy));
+    while (n-- > 0)
+        copy[n] = environ[n];
+    return copy;
+}
+
+static int take_again(struct client *c, const struct follow_options *old,
+                      struct follow_options *out)
+{
+    const char *file = c->option[CLIENT_FILE];
+    struct stat st;
+
+    if (stat(file, &st) || !S_ISREG(st.st_mode) || access(file, R_OK))
+        return client_fail(c, "\"%s\" is no file that this user can read", file);
+    for (char *rest = client_format(c, "%s", old->variables); rest && *rest;)
+        (void)unsetenv(strsep(&rest, " "));
+    if (take_all(c, out))
+        return OPTS_EXIT_USAGE;
+    if (out->fixed_sum != old->fixed_sum)
+        return client_fail(c,
+                           "a change of FROM, TO, PLAIN, STATE_DIR or TOKEN_FILE needs a restart");
+    return 0;
+}
+
+int follow_options_reread(struct follow_options *opt)
+{
+    struct follow_options next = {.typed = opt->typed};
+    struct client c = opt->typed;
+    char **variable;
+    int status;
+
+    if (!c.option[CLIENT_FILE])
+        return 0;
+    c.kept = (struct buf){0};
+    variable = copy_environment(&c);
+    status = take_again(&c, opt, &next);
+    next.typed.kept = c.kept;
+    if (!status) {
+        follow_options_fini(opt);
+        *opt = next;
+        return 0;
+    }
+    for (clearenv(); *variable; variable++)
+        client_memory(putenv(*variable) ? NULL : opt);
+    follow_options_fini(&next);
+    return status;
 }

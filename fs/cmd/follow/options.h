@@ -12,10 +12,17 @@ struct follow_options {
     struct owner owner;
     mode_t file_mode, dir_mode; /* 0: that of the tree */
     bool preserves;
+
+    const char *variables; /* as from unit_file_take */
+    uint64_t fixed_sum;    /* of what only a restart can change */
+    struct client typed;   /* the command line alone; it keeps the strings of a second reading */
 };
 
 /* Afterwards c->option[CLIENT_PLAIN] and c->option[CLIENT_LINE] say whether these are in use. 0 or
  * an exit status. */
 int follow_options_take(struct client *c, struct follow_options *out);
+/* Reads the file again, if there is one. After a failure, all stays as it was. */
+int follow_options_reread(struct follow_options *opt);
+void follow_options_fini(struct follow_options *opt);
 
 #endif

@@ -259,8 +259,9 @@ static int flush_name(int dir, const char *name, bool with_file_system)
 }
 
 /* A directory that comes or goes is not noted, since it is empty. */
-static void note_change(struct install *in)
+static void note_change(struct install *in, const char *path)
 {
+    manifest_add(in->p->changed, path);
     in->p->needs_reload = true;
 }
 
@@ -278,7 +279,7 @@ static int restore_original(struct install *in, const struct manifest_entry *x,
         return error;
     if (renameat(e->dir, temporary.name, e->dir, e->name))
         return errno;
-    note_change(in);
+    note_change(in, x->path);
     return 0;
 }
 
@@ -302,7 +303,7 @@ static int remove_name(struct install *in, const struct manifest_entry *x)
     if (!error && *x->path && unlinkat(e.dir, e.name, x->is_directory ? AT_REMOVEDIR : 0))
         error = errno;
     if (!error && !x->is_directory)
-        note_change(in);
+        note_change(in, x->path);
     return error == ENOENT || error == ENOTEMPTY || error == EEXIST || error == EISDIR ||
                    error == ENOTDIR
                ? 0
@@ -314,7 +315,7 @@ static int make_directory(struct install *in, const struct step *s, const struct
     if (s->found && !S_ISDIR(s->found) && unlinkat(e->dir, e->name, 0))
         return errno;
     if (s->found)
-        note_change(in);
+        note_change(in, s->path);
     return clone_put(e, &s->wanted, NULL);
 }
 
@@ -353,7 +354,7 @@ static int rename_into_place(struct install *in, const struct step *s)
     if ((S_ISDIR(s->found) && unlinkat(e.dir, e.name, AT_REMOVEDIR)) ||
         renameat(e.dir, temporary_name(in, s->path), e.dir, e.name))
         return errno;
-    note_change(in);
+    note_change(in, s->path);
     clock_gettime(CLOCK_REALTIME, &times[1]);
     (void)utimensat(e.dir, e.name, times, AT_SYMLINK_NOFOLLOW);
     return 0;

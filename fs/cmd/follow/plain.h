@@ -18,7 +18,8 @@ struct plain {
     const char *from;   /* PATH, spelled the same at each start */
     const struct follow_options *opt;
     struct manifest manifest;
-    bool needs_reload; /* the service may have other files than DIR has */
+    struct manifest *changed; /* gets the names that change in DIR */
+    bool needs_reload;        /* the service may have other files than DIR has */
 };
 
 int plain_begin(struct client *c, const struct follow_options *opt, struct plain *p);

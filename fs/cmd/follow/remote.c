@@ -15,6 +15,7 @@
 #include "fs/cmd/endpoint/request/listed.h"
 #include "fs/cmd/endpoint/request/request.h"
 #include "fs/cmd/endpoint/request/token_conn.h"
+#include "fs/cmd/follow/hangup.h"
 #include "fs/cmd/follow/mirror.h"
 #include "fs/cmd/follow/source.h"
 #include "store/base/clock.h"
@@ -214,7 +215,7 @@ static int await(struct source *s, int64_t until_ns, struct source_news *news)
         const int64_t left_ms = (until_ns - clock_boottime_ns()) / MS + 1;
 
         status = ask(r, left_ms > WAIT_MS ? WAIT_MS : left_ms > 0 ? (int)left_ms : 0, news);
-        if (news->rev || clock_boottime_ns() >= until_ns || *s->ending)
+        if (news->rev || clock_boottime_ns() >= until_ns || *s->ending || hangup_has_come())
             break;
     }
     return status;

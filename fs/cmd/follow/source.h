@@ -54,7 +54,7 @@ struct source_kind {
     int64_t (*find_hurried)(struct source *s, int64_t runs);
 };
 
-struct source *source_of_mount(struct client *c, int64_t delay_ns);
+struct source *source_of_mount(struct client *c, const int64_t *delay_ns); /* that may change */
 struct mirror;
 int source_of_token(struct client *c, const struct mirror *mirror, struct source **out);
 

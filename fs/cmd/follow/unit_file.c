@@ -281,15 +281,19 @@ static const char *value_of(struct client *c, const char *name)
     return is_set(name) ? client_format(c, "%s", getenv(name)) : NULL;
 }
 
-int unit_file_take(struct client *c)
+int unit_file_take(struct client *c, const char **names)
 {
     static const char *const words[] = {"FROM", "TO"};
     struct file f = {.c = c, .path = c->option[CLIENT_FILE]};
     int status = load(&f);
 
-    for (size_t i = 0; !status && i < f.n; i++)
-        if (f.list[i].name)
-            client_memory(setenv(f.list[i].name, f.list[i].value, 1) ? NULL : c);
+    *names = "";
+    for (size_t i = 0; !status && i < f.n; i++) {
+        if (!f.list[i].name)
+            continue;
+        client_memory(setenv(f.list[i].name, f.list[i].value, 1) ? NULL : c);
+        *names = client_format(c, "%s%s ", *names, f.list[i].name);
+    }
     for (const struct key *k = keys; k < keys + KEYS; k++) {
         if (c->option[k->option])
             continue;

@@ -5,7 +5,8 @@
 #include "fs/cmd/base/client.h"
 
 /* Fills in the words and options that the command line lacks. Other variables go into the
- * environment. 0 or an exit status. */
-int unit_file_take(struct client *c);
+ * environment. `names` gets those of all variables, with a space after each. 0 or an exit status.
+ */
+int unit_file_take(struct client *c, const char **names);
 
 #endif
