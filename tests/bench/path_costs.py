@@ -13,7 +13,7 @@ import tempfile
 import time
 from pathlib import Path
 
-QUORUMFS, TREELOAD = map(os.path.abspath, sys.argv[1:3])
+QUORUMFS, TREELOAD = os.path.abspath(sys.argv[1]), os.path.abspath(sys.argv[2])
 DIVISOR = int(sys.argv[3]) if len(sys.argv) > 3 else 1
 
 
@@ -47,6 +47,9 @@ def grow(files: int, revisions: int) -> dict[str, float]:
     while status("revision") < revisions:
         load = [TREELOAD, "kept", "-n", "32", "-d", "1", "m/busy"]
         subprocess.run(load, check=True, stdout=subprocess.DEVNULL)
+    Path("m/large/0").write_text(f"bad {files}")
+    after_load = cost("rollback -n ./m/large")
+    time.sleep(61)  # rollback searches the last minute for earlier steps of a save
     good = status("revision")
     Path("m/large/1").write_text(f"bad {files}")
     return {
@@ -54,6 +57,7 @@ def grow(files: int, revisions: int) -> dict[str, float]:
         "diff, quiet path": cost("diff ./m/quiet"),
         "rollback -n, quiet path": cost("rollback -n ./m/quiet"),
         "rollback -n of one file among all": cost("rollback -n ./m/large"),
+        "the same just after all the writes": after_load,
         "the same with REV": cost(f"rollback -n ./m/large {good}"),
     }
 

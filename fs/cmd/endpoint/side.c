@@ -330,6 +330,15 @@ static void append_listed_xattrs(const Qfr__Entry *e, struct buf *out)
     }
 }
 
+/* The open of a directory in .quorum/at lists all of it, so this asks by its name. */
+static bool is_readable_without_xattrs(const struct side_entry *e)
+{
+    char file[32 + NAME_MAX];
+
+    snprintf(file, sizeof file, "/proc/self/fd/%d/%s", e->dir, e->name);
+    return llistxattr(file, NULL, 0) == 0 && !faccessat(e->dir, e->name, R_OK, AT_EACCESS);
+}
+
 int side_xattrs(const struct side_entry *e, mode_t mode, struct buf *out)
 {
     char names[XATTR_LIST_MAX];
@@ -339,7 +348,7 @@ int side_xattrs(const struct side_entry *e, mode_t mode, struct buf *out)
     buf_clear(out);
     if (e->listed)
         append_listed_xattrs(e->listed->details, out);
-    if (S_ISLNK(mode) || e->known || e->listed)
+    if (S_ISLNK(mode) || e->known || e->listed || (S_ISDIR(mode) && is_readable_without_xattrs(e)))
         return 0;
     fd = side_open(e);
     if (fd < 0)
