@@ -113,7 +113,7 @@ int segment_list(const char *raft_dir, struct segment_file **out, size_t *n, str
         buf_printf(why, "cannot read \"%s\": %s", raft_dir, strerror(errno));
         return errno == ENOENT ? QE_CORRUPT : QE_IO;
     }
-    while ((e = readdir(d)) != NULL) {
+    for (errno = 0; (e = readdir(d)) != NULL; errno = 0) {
         if (!parse_name(e->d_name, &f))
             continue;
         if (ARRAY_RESERVE(files, cap, count + 1)) {
@@ -122,6 +122,12 @@ int segment_list(const char *raft_dir, struct segment_file **out, size_t *n, str
             return QE_NOMEM;
         }
         files[count++] = f;
+    }
+    if (errno) { /* with a part of the list, a truncation would leave entries behind */
+        buf_printf(why, "cannot read \"%s\": %s", raft_dir, strerror(errno));
+        free(files);
+        closedir(d);
+        return QE_IO;
     }
     closedir(d);
     if (count)

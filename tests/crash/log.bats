@@ -41,3 +41,18 @@ each_call_meets() { # each_call_meets FAULT STATUS
 @test "a full disk at any call loses nothing that was acknowledged" {
     each_call_meets enospc 3
 }
+
+# strace counts for each thread. Call 3 is the load's, and the later ones are the writer's.
+@test "a directory that cannot be listed stops the writer" {
+    local n status
+    for n in 3 5 7 9 11; do
+        status=0
+        rm -rf raft state
+        mkdir raft
+        logscript create raft
+        ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 within 60 strace -f -o /dev/null -e trace=getdents64 \
+            -e inject=getdents64:error=EIO:when=$n "$LOGSCRIPT" run raft state || status=$?
+        same "exit status at call $n" "$status" 4
+        log_is_whole raft state
+    done
+}

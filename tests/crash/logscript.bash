@@ -1,7 +1,8 @@
 # shellcheck shell=bash
 # For the tests that run logscript.c.
 
-logscript() { within 60 "$QFS_TESTBIN/../tests/crash/logscript" "$@"; }
+LOGSCRIPT=$QFS_TESTBIN/../tests/crash/logscript
+logscript() { within 60 "$LOGSCRIPT" "$@"; }
 
 # log_is_whole DIR STATE: for our loader, and for that of earlier releases before and after ours.
 log_is_whole() {

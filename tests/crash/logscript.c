@@ -4,7 +4,8 @@
  *   logscript run DIR STATE [N kill|eio|enospc]   the Nth disk call meets that fault
  *   logscript verify DIR STATE ours|libraft       with that loader
  *
- * The file STATE says what was acknowledged. `run` exits with 3 if the call has failed. */
+ * The file STATE says what was acknowledged. `run` exits with 3 if the call has failed, and with
+ * 4 if another one has. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -162,8 +163,10 @@ static int run(const char *dir)
         last = last_after(s, last);
     }
     log_unload(&loaded);
-    invariant(shim_fired() || state->done == STEPS - 1);
-    return shim_fired() ? 3 : 0;
+    if (shim_fired())
+        return 3;
+    invariant(loaded.has_failed || state->done == STEPS - 1);
+    return loaded.has_failed ? 4 : 0;
 }
 
 /* ---- Verifying ---- */
