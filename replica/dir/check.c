@@ -1,10 +1,12 @@
 /* check: looks at a data directory that nobody serves, reports what is there, and names what is
  * damaged. Changes nothing. */
+#include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "replica/dir/dir.h"
 #include "replica/dir/keys.h"
@@ -12,6 +14,7 @@
 #include "replica/dir/segment.h"
 #include "replica/dir/starts.h"
 #include "replica/replica.h"
+#include "store/aside.h"
 #include "store/base/hex.h"
 
 struct report {
@@ -230,12 +233,26 @@ static void check_fit(struct report *r, const struct store_summary *s)
         r->damaged = true;
 }
 
+/* Only its name tells it from a data directory that has lost its log. */
+static bool is_set_aside(const struct dir *dir)
+{
+    char *path = realpath(dir->path, NULL);
+    const bool has_name = path && !strncmp(strrchr(path, '/') + 1, STORE_ASIDE, strlen(STORE_ASIDE));
+
+    free(path);
+    return has_name && access(dir->raft, F_OK) && errno == ENOENT;
+}
+
 static int check_all(struct report *r)
 {
     struct store_summary summary = {0};
     struct buf why = {0};
     int err;
 
+    if (is_set_aside(&r->dir)) {
+        say(r, "this database was set aside, and has no log: read it with quorumfs restore");
+        return store_check(r->dir.path, r->say, r->data, &summary);
+    }
     check_identity(r, &why);
     if (!r->id.is_reader) { /* a reader has no log */
         check_metadata(r, &why);

@@ -54,6 +54,7 @@ is_reported() { grep 'member 2: .*"diverged-1".*quorumfs restore' "$M1/.quorum/h
 # Member 2 may have applied entries of the other history on top, before it noticed.
 write_is_restored() {
     local content
+    quorumfs check "$D2/diverged-1/"
     quorumfs restore "$D2/diverged-1" "$QFS_ROOT/dsaved"
     members_start saved
     content=$(cat "$QFS_ROOT/msaved/.quorum/at/$REVISION/only") || true
