@@ -77,7 +77,10 @@ plain() { quorumfs follow --plain --once --state state "$tree" "$@"; }
     absent state/gone-*
 }
 
+# CI fails only the calls that change a name. The hunt fails all of them.
 # bats test_tags=slow
 @test "whichever system call of an installation fails, DIR has one whole revision" {
-    within 550 python3 -B "$BATS_TEST_DIRNAME/installs.py" "$tree" %file,%desc 3>&-
+    local calls='/^(rename|unlink|mkdir)at2?$'
+    ! in_hunt || calls=%file,%desc
+    within 550 python3 -B "$BATS_TEST_DIRNAME/installs.py" "$tree" "$calls" 3>&-
 }
