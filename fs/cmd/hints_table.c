@@ -74,7 +74,7 @@ const struct hint hints_of_commands[] = {
     {"txn|transaction|batch|begin|atomic|tx|multi",
      "quorumfs publish SRC DEST changes many files at once, and quorumfs put --if-revision N "
      "writes on a condition; for both together, mkdir MOUNTPOINT/.quorum/txn/NAME begins a "
-     "transaction, as quorumfs(5) describes"},
+     "transaction, as quorumfs-control(5) describes"},
     {"tail|events|event|monitor|notify|listen|stream|observe|inotify",
      "quorumfs watch PATH prints each change, and quorumfs log -f also who made it; quorumfs "
      "status and quorumfs control metrics show the cluster"},

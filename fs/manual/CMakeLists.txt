@@ -1,6 +1,7 @@
 # The man pages, made of the Markdown in this folder. A new page is one more line in this list.
 set(pages
     tree.md:quorumfs.5
+    control.md:quorumfs-control.5
     guide.md:quorumfs.7
     command.md:quorumfs.8
     etcd.md:quorumfs-etcd.7

@@ -39,7 +39,7 @@ load ../lib/manual
 @test "history is limited, and a secret is wiped" {
     one_member
     types 'host1# mkdir /mnt/q/app && echo hunter2 >/mnt/q/app/password' history.md \
-        tree.md#bookmarks tree.md#tar tree.md#snapshotdb
+        control.md#bookmarks control.md#tar control.md#snapshotdb
     run grep -rl hunter2 "$QFS_ROOT/of1"/{lib,backups}
     same "files with the secret" "$output" ''
     holds "$QFS_ROOT/of1/backups/conf/site.conf" 'listen 80;\n'

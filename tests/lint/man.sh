@@ -46,7 +46,7 @@ help=$("$quorumfs" help settings)
 mapfile -t words < <(sed -nE '/^Settings of/,$s/^  ([a-z-]+)  +.*/\1/p' <<<"$help")
 has settings.md '^\| [^|]*`' "${words[@]}"
 mapfile -t words < <(sed -nE 's/^    \{\.name = "([^"]+)", \.mode = S_IF.*/\1/p' fs/mount/control/table.c)
-has tree.md '^(\| `|### (.*, )?)' "${words[@]}"
+has control.md '^(\| `|### (.*, )?)' "${words[@]}"
 
 # The messages of this and of earlier releases send users to these sections.
 grep -qx '## Upgrading' fs/manual/command.md || complain "command.md has no section Upgrading"

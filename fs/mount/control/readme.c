@@ -26,7 +26,7 @@ static const char text[] =
     "History:  log/REV..REV/PATH/.events (with times and writers), compact (what is forgotten), bookmarks/NAME/ (holds that back)\n"
     "Copies:   snapshot.db (a backup: cp it), tar/REV/PATH.tar, local/ (this machine's copy, readable without a majority)\n"
     "\n"
-    "man quorumfs-tour shows such commands with their output, and man 5 quorumfs has all rules.\n";
+    "man quorumfs-tour shows such commands with their output; man quorumfs-control has the rules.\n";
 
 int control__read_readme(const struct service *sv, const char *child, struct buf *out)
 {

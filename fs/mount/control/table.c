@@ -1,4 +1,4 @@
-/* The table of .quorum (tree.h). The man page quorumfs(5) describes each row. */
+/* The table of .quorum (tree.h). The man page quorumfs-control(5) describes each row. */
 #include <string.h>
 #include <sys/stat.h>
 
