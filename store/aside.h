@@ -11,7 +11,7 @@
 
 /* Whether the newest change in the database of `old_dir` is missing from the history of the
  * database `new_name` in `new_dir` (NULL: the one that CURRENT names). The answer is no if the old
- * database is too damaged to tell, or if that revision of the new one is compacted. */
+ * database is too damaged to tell, or if the new one has compacted all that differs. */
 int store_has_diverged(const char *old_dir, const char *new_dir, const char *new_name, bool *has);
 
 /* Moves the database of `old_dir` below `dir`. It may be open, but nothing may be applied to it any

@@ -64,22 +64,38 @@ static int read_change(const char *dir, const char *name, int64_t upto, struct l
     return err;
 }
 
+/* `found` is the other database's last change up to that one. */
+static bool is_missing(const struct last_change *change, const struct last_change *found)
+{
+    if (found->seq == change->seq)
+        return memcmp(change->marks, found->marks, sizeof change->marks) != 0;
+    return rev_of(change->seq) > found->compacted;
+}
+
+static int unless_damaged(int err)
+{
+    return err == QE_NOMEM || err == QE_BUSY ? err : 0;
+}
+
 int store_has_diverged(const char *old_dir, const char *new_dir, const char *new_name, bool *has)
 {
-    struct last_change ours = {0}, theirs = {0};
+    struct last_change ours = {0}, theirs = {0}, earlier = {0};
     int err = read_change(old_dir, NULL, INT64_MAX, &ours);
 
     *has = false;
     if (err)
-        return err == QE_NOMEM || err == QE_BUSY ? err : 0;
+        return unless_damaged(err);
     err = read_change(new_dir, new_name, ours.seq, &theirs);
     if (err)
         return err;
-    if (theirs.seq == ours.seq)
-        *has = memcmp(ours.marks, theirs.marks, sizeof ours.marks) != 0;
-    else
-        *has = rev_of(ours.seq) > theirs.compacted;
-    return 0;
+    *has = is_missing(&ours, &theirs);
+    if (*has || theirs.seq == ours.seq)
+        return 0;
+    /* Our change may be compacted there. But compaction leaves the last version of each file, and
+     * with a common history the old database has that too. */
+    err = read_change(old_dir, NULL, theirs.seq, &earlier);
+    *has = !err && is_missing(&theirs, &earlier);
+    return unless_damaged(err);
 }
 
 /* ---- Moving ---- */

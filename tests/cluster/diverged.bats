@@ -43,6 +43,7 @@ fork_history() {
     mv "$QFS_ROOT/copy" "$QFS_ROOT/d1"
     QUORUMFS_TEST_MARKER_BYTES=${MARKER_BYTES:-} members_start 1 3
     lead_in_term $term 3
+    write_on 1 lasting yes
     wait_until 60 log_reaches $((index + ${1:-5}))
     lead_in_term $((term + 1)) 3 # a new leader compares only the last entry of member 2
     member_stop 1
@@ -99,4 +100,30 @@ write_is_restored() {
     wait_until 60 test ! -e "$D2/replaced"
     grep diverged-1 "$M2/.quorum/health"
     write_is_restored
+}
+
+@test "another history is set aside although the cluster has compacted its revisions" {
+    needs_failpoints
+    MARKER_BYTES=2000 fork_history 100
+    said_by 1 revision >"$M1/.quorum/compact"
+    members_start 2
+    write_on 2 later yes
+    grep 'too far behind' "$M2.log"
+    write_is_restored
+}
+
+@test "a database that is only behind a compaction is not set aside" {
+    needs_failpoints
+    local index
+    write_on 2 lasting yes
+    write_on 2 other first
+    index=$(said_by 2 applied)
+    all_killed
+    QUORUMFS_TEST_MARKER_BYTES=2000 members_start 1 3
+    wait_until 60 log_reaches $((index + 120))
+    said_by 1 revision >"$M1/.quorum/compact"
+    members_start 2
+    write_on 2 later yes
+    grep 'too far behind' "$M2.log"
+    [ ! -e "$D2/diverged-1" ]
 }
