@@ -4,6 +4,9 @@ set(pages
     control.md:quorumfs-control.5
     guide.md:quorumfs.7
     command.md:quorumfs.8
+    command-tree.md:quorumfs-tree-commands.8
+    command-follow.md:quorumfs-follow-commands.8
+    command-token.md:quorumfs-token-commands.8
     etcd.md:quorumfs-etcd.7
     etcd-api.md:quorumfs-etcd-api.7
     settings.md:quorumfs-settings.5
