@@ -38,7 +38,7 @@ txn=$(mktemp -d "$mnt/.quorum/txn/cron-XXXXXX")
 trap 'rmdir "$txn"' EXIT
 if has_run "$txn/tree/cron/$name"; then exit 0; fi
 echo "$slice" >"$txn/tree/cron/$name"
-touch -d "@$now" "$txn/tree/cron/$name"
+[ ! -O "$txn/tree/cron/$name" ] || touch -d "@$now" "$txn/tree/cron/$name" # only its owner may choose the time
 echo >"$txn/commit" # fails when somebody else has begun one since we looked, although we had the lock
 trap - EXIT
 rmdir "$txn"

@@ -108,6 +108,13 @@ END
     rm -r "$MNT/cron"
 }
 
+@test "cron-once runs for a user who may write the record of another" {
+    install -D -m 666 -o 1234 /dev/null "$MNT/cron/job"
+    same output "$(within 30 setpriv --bounding-set -fowner --inh-caps -fowner \
+        "$QFS_EXAMPLES/cron-once.sh" "$MNT" job 60 echo runs)" runs
+    rm -r "$MNT/cron"
+}
+
 @test "cron-once runs nothing when another machine has begun the slice although it was locked" {
     mkdir -p "$S/bin"
     printf '#!/bin/bash\n%s "$@"\nstatus=$?\necho 1000000 >"%s"\nexit $status\n' "$(command -v cat)" "$MNT/cron/job$BATS_TEST_NUMBER" >"$S/bin/cat"
