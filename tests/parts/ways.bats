@@ -307,6 +307,8 @@ waits() {
     way=token start_wait app/k --value ready --timeout 2m
     way=mount q put app/k ready
     wait "$job"
+    ln -s k "$M1/app/link"
+    way=token ends_with 1 'is a symbolic link' q wait app/link --absent
     way=token start_wait app/k --absent --timeout 2m
     rm -r "$M1/app"
     wait "$job"
