@@ -42,6 +42,26 @@ is_undone() {
 @test "a run of sed -i is undone" { is_undone sed -i.bak s/good/bad/ "$D/site" "$D/other"; }
 @test "a run of install is undone" { is_undone install -m 640 bad/site "$D/site"; }
 
+@test "no empty file is left of a run of mv, cp, tar or git" {
+    git init -q bad
+    git -C bad add site
+    for save in 'cp bad/site moved; mv moved "$D/site"' 'cp bad/site "$D/new"' \
+        'tar -cC bad site other | tar -xC "$D"' 'git -C bad --work-tree "$D" checkout site'; do
+        eval "$save"
+        quorumfs rollback "$D"
+        diff -r good "$D"
+    done
+}
+
+@test "the undo file of vim and the files of Emacs are not taken for the last change" {
+    edit --cmd 'set undofile' -c s/good/bad/ -c w
+    ln -s user@host.1 "$D/.#site"
+    echo unsaved >"$D/#site#"
+    rm "$D/.#site" "$D/#site#"
+    quorumfs rollback "$D"
+    same differences "$(diff -r good "$D")" "Only in $D: .site.un~"
+}
+
 @test "a run of rsync is undone, and two runs are not taken for one" {
     touch -d yesterday bad
     is_undone rsync -a --delete bad/ "$D/"

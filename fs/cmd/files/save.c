@@ -16,7 +16,8 @@ bool save_is_swap_file(const char *path)
 {
     const char *name = name_of(path);
 
-    return !fnmatch(".*.sw[a-px]", name, 0) || !fnmatch(".*.swpx", name, 0);
+    return !fnmatch(".*.sw[a-px]", name, 0) || !fnmatch(".*.swpx", name, 0) ||
+           !fnmatch(".*.un~", name, 0) || !fnmatch(".#*", name, 0) || !fnmatch("#*#", name, 0);
 }
 
 static bool is(const struct event *e, const char *what)
@@ -29,6 +30,17 @@ static bool is(const struct event *e, const char *what)
 static bool is_by(const struct event *e, const char *command)
 {
     return e->has_writer && e->pid > 0 && !strcmp(e->command, command);
+}
+
+/* They create files with O_EXCL, so each file is empty for one revision. */
+static bool does_one_job(const struct event *e)
+{
+    static const char *const commands[] = {"cp", "git", "install", "mv", "rsync", "sed", "tar"};
+
+    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
+        if (is_by(e, commands[i]))
+            return true;
+    return false;
 }
 
 /* One process of rsync removes names and looks after directories. Its child writes the files. Both
@@ -106,8 +118,7 @@ enum save_step save_judge(struct save *s, const struct event *e)
         return SAVE_FOREIGN;
     if (knows_writers && e->pid != last->pid)
         return is_by(last, "rsync") && is_by(e, "rsync") ? judge_rsync(s, e) : SAVE_FOREIGN;
-    if (knows_writers && (is_by(last, "sed") || is_by(last, "install") ||
-                          is_by(last, "rsync"))) /* a shell may have become that program by exec */
+    if (knows_writers && does_one_job(last)) /* a shell may have become that program by exec */
         return is_by(e, last->command) ? SAVE_STEP : SAVE_BEFORE;
     return s->has_content ? judge_beginning(s, e) : judge_ending(s, e);
 }

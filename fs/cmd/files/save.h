@@ -30,8 +30,8 @@ enum save_step {
 bool save_begin(struct save *s, const struct event *last);
 enum save_step save_judge(struct save *s, const struct event *earlier);
 
-/* Whether the name is that of an editor's swap file, which comes and goes even if nothing is saved.
- */
+/* Whether the name is that of an editor's own file, which is no part of a save: a swap file, the
+ * undo file of vim, or the lock or auto-save file of Emacs. */
 bool save_is_swap_file(const char *path);
 
 #endif
