@@ -46,7 +46,7 @@ EVERYDAY = ("shipped",)  # these builds run the everyday tests as they are
 
 # What `once` runs in the build `dev`, with the worst that can happen to users first.
 RISKS = (
-    "power/cuts",
+    "power/(cuts|log).*",
     "crash/.*",
     "cluster/killed",
     "cluster/upgrade(-(5760ea9|da2453e|0150585|ff248f68|c1222c0e))?",
@@ -259,20 +259,20 @@ class Hunt:
 
 
 def main(arguments: list[str]) -> int:
-    hours = None
-    match arguments:
-        case ["presets"]:
-            print(*chosen_presets())
-            return 0
-        case ["run", builds, jobs, hours]:
-            tests = [test for preset in chosen_presets() for test in tests_of(Path(builds), preset)]
-        case ["once", builds, jobs]:
-            tests = by_risk(tests_of(Path(builds), "dev"))
-        case _:
-            raise SystemExit(__doc__)
-    hunt = Hunt(Path(builds), int(jobs), tests)
+    if arguments == ["presets"]:
+        print(*chosen_presets())
+        return 0
+    is_once = len(arguments) == 3 and arguments[0] == "once"
+    if not is_once and (len(arguments) != 4 or arguments[0] != "run"):
+        raise SystemExit(__doc__)
+    builds = Path(arguments[1])
+    if is_once:
+        tests = by_risk(tests_of(builds, "dev"))
+    else:
+        tests = [test for preset in chosen_presets() for test in tests_of(builds, preset)]
+    hunt = Hunt(builds, int(arguments[2]), tests)
     try:
-        passed = hunt.once() if hours is None else hunt.for_hours(float(hours))
+        passed = hunt.once() if is_once else hunt.for_hours(float(arguments[3]))
     except KeyboardInterrupt:  # the terminal has ended the running tests, too: they do not count
         return 130
     finally:

@@ -2,8 +2,8 @@
  * touches only the directory that it has locked, wherever that is moved, and never one that has
  * taken its place.
  *
- * The log's writer and SQLite take paths. They get /proc/self/fd/N, which means nothing to a person:
- * pin_translate puts the name back into a message. */
+ * The log's writer and SQLite take paths. They get /proc/self/fd/N, which means nothing to a
+ * person: pin_translate puts the name back into a message. */
 #ifndef QFS_REPLICA_PIN_H
 #define QFS_REPLICA_PIN_H
 

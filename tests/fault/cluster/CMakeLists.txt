@@ -8,4 +8,5 @@ if(TARGET quorumfs)
         qfs_bats_test(fault/${subject} ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats fault 1800)
     endforeach()
     set_tests_properties(fault/files-timed PROPERTIES TIMEOUT 3600) # 176 cases
+    qfs_early_tests(150 fault/copies fault/clocks fault/space fault/tokens)
 endif()
