@@ -61,6 +61,15 @@ once() { quorumfs follow --once --state state "$tree" "$@"; }
     absent state/*/removed
 }
 
+@test "--preserve gives a deleted file the permissions of its original, or warns" {
+    echo 1 >"$tree/new"
+    once etc --plain --preserve
+    rm etc/{conf,new}
+    once etc --plain --preserve 2>said
+    same file "$(cat etc/conf) $(stat -c '%g %a' etc/conf)" '1 33 640'
+    grep 'new" was deleted, so its permissions cannot be preserved' said
+}
+
 @test "a replaced file keeps its SELinux label, and so does an original that comes back" {
     setfattr -n security.selinux -v system_u:object_r:net_conf_t:s0 etc/conf || skip "there are no labels here"
     once etc --plain

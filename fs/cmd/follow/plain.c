@@ -132,7 +132,7 @@ static const char *temporary_name(struct install *in, const char *path)
                              part_hash(in->p->state, strlen(in->p->state)));
 }
 
-static const char *saved_path(struct install *in, int64_t saved, const char *path)
+const char *plain_saved_path(struct install *in, int64_t saved, const char *path)
 {
     return client_format(in->p->c, "%s/saved/%" PRId64 "/%s", in->p->state, saved, path);
 }
@@ -230,7 +230,7 @@ static int copy_original(struct install *in, const struct side_entry *from,
 
 static bool is_saved(struct install *in, const char *path, int64_t saved)
 {
-    const struct side_entry to = {.dir = AT_FDCWD, .name = saved_path(in, saved, path)};
+    const struct side_entry to = {.dir = AT_FDCWD, .name = plain_saved_path(in, saved, path)};
     struct side_entry from;
     struct stat st, found;
 
@@ -240,7 +240,7 @@ static bool is_saved(struct install *in, const char *path, int64_t saved)
 
 static int save_original(struct install *in, const char *path, int64_t saved)
 {
-    const struct side_entry to = {.dir = AT_FDCWD, .name = saved_path(in, saved, path)};
+    const struct side_entry to = {.dir = AT_FDCWD, .name = plain_saved_path(in, saved, path)};
     struct side_entry from;
     const int error = side_find(&in->target, path, &from);
 
@@ -270,7 +270,7 @@ static int restore_original(struct install *in, const struct manifest_entry *x,
 {
     const struct side_entry temporary = {.dir = e->dir, .name = temporary_name(in, x->path)};
     int error = copy_original(
-        in, &(struct side_entry){.dir = AT_FDCWD, .name = saved_path(in, x->saved, x->path)},
+        in, &(struct side_entry){.dir = AT_FDCWD, .name = plain_saved_path(in, x->saved, x->path)},
         &temporary);
 
     if (!error)
@@ -294,7 +294,7 @@ static int remove_name(struct install *in, const struct manifest_entry *x)
         is_saved(in, x->path, x->saved))
         return 0; /* the original was never replaced, and a full disk has no space for a copy */
     if (!error && x->saved && !x->is_directory &&
-        (!faccessat(AT_FDCWD, saved_path(in, x->saved, x->path), F_OK, AT_SYMLINK_NOFOLLOW) ||
+        (!faccessat(AT_FDCWD, plain_saved_path(in, x->saved, x->path), F_OK, AT_SYMLINK_NOFOLLOW) ||
          errno != ENOENT)) {
         client_warn("\"%s/%s\" gets back what it had before it was followed", in->p->manifest.root,
                     x->path);
@@ -329,6 +329,9 @@ static int stage(struct install *in, const struct step *s)
     if (S_ISDIR(s->wanted.st_mode))
         return make_directory(in, s, &to);
     model = s->model == MODEL_REMOVED ? plain_removed_entry(in, s->path) : to;
+    if (s->model == MODEL_SAVED)
+        model =
+            (struct side_entry){.dir = AT_FDCWD, .name = plain_saved_path(in, s->saved, s->path)};
     to.name = temporary_name(in, s->path);
     error = side_find(&in->copy, s->path, &from);
     if (!error)
@@ -503,13 +506,13 @@ static int save_originals(struct install *in, int64_t *saved)
     int error;
 
     *saved = earlier ? earlier : time(NULL);
-    while (!earlier && !access(saved_path(in, *saved, ""), F_OK))
+    while (!earlier && !access(plain_saved_path(in, *saved, ""), F_OK))
         ++*saved;
     for (const struct step *s = in->steps; s && s < in->steps + in->n_steps; s++) {
         if (!s->is_foreign || !s->found)
             continue;
         if (!earlier && (error = save_original(in, s->path, *saved))) {
-            (void)clone_remove(AT_FDCWD, saved_path(in, *saved, ""));
+            (void)clone_remove(AT_FDCWD, plain_saved_path(in, *saved, ""));
             return plain_fail(in, "save", s->path, error);
         }
         n++;
@@ -518,7 +521,8 @@ static int save_originals(struct install *in, int64_t *saved)
     if (n && (error = flush_name(AT_FDCWD, in->p->state, true)))
         return plain_fail(in, "save the files of", "", error);
     if (n_replaced)
-        client_warn("the files that are replaced are saved in \"%s\"", saved_path(in, *saved, ""));
+        client_warn("the files that are replaced are saved in \"%s\"",
+                    plain_saved_path(in, *saved, ""));
     return 0;
 }
 
@@ -709,7 +713,8 @@ int plain_uninstall(struct plain *p, bool *has_changed, bool *has_restored)
 static bool has_same_source(struct install *in, const struct manifest_entry *x,
                             const struct side_entry *e, mode_t mode)
 {
-    const struct side_entry saved = {.dir = AT_FDCWD, .name = saved_path(in, x->saved, x->path)};
+    const struct side_entry saved = {.dir = AT_FDCWD,
+                                     .name = plain_saved_path(in, x->saved, x->path)};
 
     if (is_marked(in, &saved, x->path))
         return true;

@@ -20,8 +20,10 @@ struct step {
     enum {
         MODEL_NONE,
         MODEL_FOUND,
-        MODEL_REMOVED
-    } model; /* whose permissions --preserve gives it */
+        MODEL_REMOVED,
+        MODEL_SAVED
+    } model;       /* whose permissions --preserve gives it */
+    int64_t saved; /* for MODEL_SAVED: as in the manifest */
     bool has_failed;
     uint64_t source;
 };
@@ -41,6 +43,7 @@ int plain_plan(struct install *in);
 /* Fails if a file that has to change is immutable or a mount point. */
 int plain_check_pinned(struct install *in);
 void plain_warn_of_readers(struct install *in);
+const char *plain_saved_path(struct install *in, int64_t saved, const char *path);
 struct side_entry plain_removed_entry(struct install *in, const char *path);
 /* Fails if another follower has one of the new names. */
 int plain_check_claims(struct install *in);

@@ -82,6 +82,7 @@ struct side_entry plain_removed_entry(struct install *in, const char *path)
 
 static void preserve(struct install *in, const char *path, const struct stat *found, struct step *s)
 {
+    const struct manifest_entry *known = manifest_find(&in->p->manifest, path);
     struct stat model;
 
     if (in->is_way_back && !lstat(plain_removed_entry(in, path).name, &model) &&
@@ -90,7 +91,15 @@ static void preserve(struct install *in, const char *path, const struct stat *fo
     } else if (S_ISREG(s->found)) {
         s->model = MODEL_FOUND;
         model = *found;
+    } else if (known && known->saved && !lstat(plain_saved_path(in, known->saved, path), &model) &&
+               S_ISREG(model.st_mode)) {
+        s->model = MODEL_SAVED;
+        s->saved = known->saved;
     } else {
+        if (known && known->target && !s->found)
+            client_warn(
+                "\"%s\" was deleted, so its permissions cannot be preserved: it gets the mode %03o",
+                full_path(in, path), s->wanted.st_mode & 0777);
         return;
     }
     s->wanted.st_mode = compare_plain_mode(model.st_mode);
