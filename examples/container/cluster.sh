@@ -7,7 +7,7 @@
 #
 #   recover                 makes a new cluster of the newest data, when the majority is lost
 #   backup FILE             writes a verified copy of the tree and its history
-#   backups [NAME|latest]   lists the scheduled backups of the Helm chart, or downloads one
+#   backups [NAME|latest|rm NAME...]    lists, downloads or deletes the Helm chart's scheduled backups
 #   restore FILE|NAME|latest [OPTION...]    makes a new cluster of such a copy
 #   publish SRC DEST [OPTION...]    as quorumfs publish, with a SRC of this machine
 #   status, log, diff, rollback, rollout, get, ls, put, rm, token, config, member, move-leader,
@@ -521,6 +521,19 @@ do_backup() {
     mv "$temporary" "$1"
 }
 
+in_job() { kubectl exec -n "$voters" "job/$job" -- "$@"; }
+need_backup() { grep -qxF -- "$1" <<<"$names" || die "there is no backup \"$1\": cluster.sh backups lists them"; }
+
+# After a move to another Kubernetes, the newest backup may be that of a new, empty tree.
+need_one_tree() { # need_one_tree NEWEST
+    local related others
+    related=$(in_job /kubernetes/related.sh "$1") ||
+        die "cannot tell whether the backups are of one tree, so name the one that you want:"$'\n'"$names"
+    others=$(grep -vxF -- "$related" <<<"$names") || return 0
+    die "the backups are of different trees, so name the one that you want." \
+        $'The tree that was backed up last:\n'"$related"$'\nOther trees:\n'"$others"
+}
+
 # Only a pod can read the volume of the CronJob, so this starts one of its jobs that just waits.
 do_backups() {
     local names name
@@ -529,13 +542,20 @@ do_backups() {
     kubectl create job -n "$voters" "$job" --from "cronjob/$release-backup" --dry-run=client -o json |
         kubectl set env --local -f - HOLD=yes -o json | kubectl create -f - >/dev/null
     kubectl wait -n "$voters" "job/$job" --for 'jsonpath={.status.ready}=1' --timeout 5m >/dev/null
-    names=$(kubectl exec -n "$voters" "job/$job" -- ls -v /backups | grep '^quorumfs-.*\.db$') ||
+    names=$(in_job ls -v /backups | grep '^quorumfs-.*\.db$') ||
         die "the CronJob has made no backup yet"
     (($# > 0)) || { echo "$names" && return; }
+    if [ "$1" = rm ]; then
+        shift
+        (($# > 0)) || usage
+        for name; do need_backup "$name"; done
+        in_job rm -v "${@/#//backups/}"
+        return
+    fi
     name=$1
-    [ "$name" != latest ] || name=${names##*$'\n'}
-    grep -qxF -- "$name" <<<"$names" || die "there is no backup \"$name\": cluster.sh backups lists them"
-    (umask 077 && kubectl exec -n "$voters" "job/$job" -- gzip -1c "/backups/$name" | gzip -d >"$name.part")
+    [ "$name" != latest ] || { name=${names##*$'\n'} && need_one_tree "$name"; }
+    need_backup "$name"
+    (umask 077 && in_job gzip -1c "/backups/$name" | gzip -d >"$name.part")
     mv "$name.part" "$name"
     echo "$name"
 }

@@ -64,6 +64,37 @@ stop() { # as the end of a container does, it ends all of its processes
 has_voters() { [[ $("$QUORUMFS" status "$S/1/data") == *": healthy, "*"1 more voter may fail"* ]]; }
 ci() { within 60 "$QUORUMFS" "$@" --token-file <(jq -r '.data.token | @base64d' "$S/api/q-ci"); }
 
+cluster() { within 60 "$QFS_EXAMPLES/container/cluster.sh" "$@" 3>&-; }
+edit_statefulset() { jq "$1" "$S/api/q" >"$S/new" && mv "$S/new" "$S/api/q"; }
+
+start_alone() {
+    edit_statefulset '.spec.replicas = 1'
+    start 0
+    wait_until 60 test -s "$S/api/q-ci"
+    wait_until 60 ci put conf/k v
+}
+
+# The stand-in for kubectl fails each call that contains the text in $S/broken.
+use_kubectl() { # use_kubectl ADMIN_PODS
+    export ADMIN_PODS=$1
+    cat >"$S/bin/kubectl" <<'END'
+#!/bin/bash
+[[ ! -e $S/broken || $* != *"$(cat "$S/broken")"* ]] || exit 1
+case $* in
+    'get statefulset '*-admin*) echo "$ADMIN_PODS" ;;
+    'get statefulset '*) jq .spec.replicas "$S/api/q" ;;
+    'get pod '*) [[ $5 = *-admin-0 ]] || echo q ;;
+    'auth can-i '*) echo yes ;;
+    exec*job/*related.sh*) BACKUPS=$S/backups "$QFS_EXAMPLES/container$6" "$7" ;;
+    exec*job/*) shift 5 && "${@/#\/backups/$S/backups}" ;;
+    exec*-admin-0*) exec_in_pod 5 "$QFS_EXAMPLES/container$9" "${@:10}" ;;
+    exec*) exec_in_pod "${5##*-}" "$QFS_EXAMPLES/container$9" "${@:10}" ;;
+esac
+END
+    chmod +x "$S/bin/kubectl"
+    export -f exec_in_pod
+}
+
 @test "the pods create one cluster with its token, and none again when all volumes are lost" {
     for n in 0 1 2; do start $n; done
     wait_until 60 has_voters
@@ -137,24 +168,9 @@ ci() { within 60 "$QUORUMFS" "$@" --token-file <(jq -r '.data.token | @base64d' 
     fails_with 'do not know this token' "$QUORUMFS" get conf/k --token-file "$S/other"
 }
 
-# The stand-in for kubectl fails each call that contains the text in $S/broken.
 # bats test_tags=slow
 @test "recover keeps what only the admin pod has, also after a failed try" {
-    cat >"$S/bin/kubectl" <<'END'
-#!/bin/bash
-[[ ! -e $S/broken || $* != *"$(cat "$S/broken")"* ]] || exit 1
-case $* in
-    'get statefulset '*-admin*) echo 1 ;;
-    'get statefulset '*) echo 3 ;;
-    'get pod '*) [[ $5 = *-admin-0 ]] || echo q ;;
-    'auth can-i '*) echo yes ;;
-    exec*-admin-0*) exec_in_pod 5 "$QFS_EXAMPLES/container$9" "${@:10}" ;;
-    exec*) exec_in_pod "${5##*-}" "$QFS_EXAMPLES/container$9" "${@:10}" ;;
-esac
-END
-    chmod +x "$S/bin/kubectl"
-    export -f exec_in_pod
-    cluster() { within 60 "$QFS_EXAMPLES/container/cluster.sh" "$@" 3>&-; }
+    use_kubectl 1
     for n in 0 1 2 5; do start $n; done
     cluster found
     wait_until 60 has_voters
@@ -189,11 +205,47 @@ END
 }
 
 @test "the backup job keeps the newest backups, and refuses to keep none" {
-    job() { KEEP=$1 BACKUPS=$S/backups QUORUMFS=true "$QFS_EXAMPLES/container/kubernetes/backup.sh"; }
+    job() { KEEP=$1 BACKUPS=$S/backups QUORUMFS=$S/bin/made "$QFS_EXAMPLES/container/kubernetes/backup.sh"; }
     kept() { (cd "$S/backups" && echo *); }
-    mkdir "$S/backups" && touch "$S"/backups/quorumfs-a-r{8,9,10}.db
+    mkdir "$S/backups"
+    printf '#!proof %064d\n' 1 | tee "$S"/backups/quorumfs-a-r{8,9,10}.db
+    printf '#!/bin/sh\necho quorumfs-a-r10.db: revision 10\n' >"$S/bin/made"
+    chmod +x "$S/bin/made"
     for keep in 0 ''; do fails_with 'would remove all backups' job "$keep"; done
     same "after the refusals" "$(kept)" 'quorumfs-a-r10.db quorumfs-a-r8.db quorumfs-a-r9.db'
     job 2
     same "the newest" "$(kept)" 'quorumfs-a-r10.db quorumfs-a-r9.db'
+}
+
+# bats test_tags=slow
+@test "the backups of another tree are neither pruned nor outranked, but those from before a restore are" {
+    job() {
+        jq -r '.data.token | @base64d' "$S/api/q-ci" >"$S/job.token"
+        QUORUMFS_TOKEN_FILE=$S/job.token KEEP=$1 BACKUPS=$S/backups "$QFS_EXAMPLES/container/kubernetes/backup.sh"
+    }
+    use_kubectl 0
+    mkdir "$S/backups"
+    cd "$S"
+    edit_statefulset '.metadata.annotations[] |= (fromjson | .tokens[0].rights += ["--backup"] | tojson)'
+    start_alone
+    ci put conf/precious v
+    job 1
+    real=$(cluster backups latest)
+    stop 0
+    rm -r "$S/0" "$S"/api/q-{state,ci} "$real"
+    start_alone
+    job 1
+    test -e "backups/$real"
+    other=$(cluster backups | tail -n 1)
+    run cluster restore latest
+    [[ $status = 1 && $output = *"$other"*'Other trees'*"$real" ]]
+    cluster restore "$real" # which rotates the token
+    same "the value" "$(ci get conf/precious)" v
+    job 2
+    fails_with 'there is no backup' cluster backups rm "$other" ../token
+    cluster backups rm "$other"
+    newest=$(cluster backups latest)
+    same "the backups" "$(cluster backups | xargs)" "$real $newest"
+    job 1
+    absent "backups/$real"
 }

@@ -1,7 +1,8 @@
 #!/bin/bash
 # What the CronJob of the Helm chart runs: it adds a verified backup to /backups, and then removes all
-# but the newest KEEP. With HOLD it only waits, so that cluster.sh can read the volume.
+# but the newest KEEP of that tree. With HOLD it only waits, so that cluster.sh can read the volume.
 set -euo pipefail
+here=$(dirname "$(realpath "$0")")
 cd "${BACKUPS:-/backups}"
 if [ -n "${HOLD:-}" ]; then
     trap exit TERM
@@ -9,6 +10,7 @@ if [ -n "${HOLD:-}" ]; then
     wait
     exit
 fi
-"${QUORUMFS:-quorumfs}" backup .
+report=$("${QUORUMFS:-quorumfs}" backup .)
+echo "$report"
 ((KEEP > 0)) || { echo "KEEP is \"$KEEP\", which would remove all backups" >&2 && exit 2; }
-printf '%s\n' quorumfs-*-r*.db | sort -V | head -n "-$KEEP" | xargs -r rm -v --
+"$here/related.sh" "${report%: revision *}" | grep '^quorumfs-.*-r' | head -n "-$KEEP" | xargs -r rm -v --
