@@ -249,3 +249,26 @@ END
     job 1
     absent "backups/$real"
 }
+
+# bats test_tags=slow
+@test "a setting that leaves the values goes back to its default, and one that was set by hand stays" {
+    config() { "$QUORUMFS" config "$@" --mount "$S/0/data"; }
+    set_settings() { edit_statefulset ".metadata.annotations[] |= (fromjson | .settings = $1 | tojson)"; }
+    check() (exec_in_pod 0 "$QFS_EXAMPLES/container/member.sh" pod check)
+    set_settings {}
+    start_alone
+    defaults=$(config)
+    set_settings '{quota: "7M", "max-value": "4K", retain: "revisions:1000", "session-ttl": "20s",
+        heartbeat: "200ms", "election-timeout": "2s"}'
+    check
+    same "the chart's limit" "$(config max-value)" 4K
+    set_settings {}
+    check
+    same "the settings" "$(config)" "$defaults"
+    config quota 9M
+    set_settings '{quota: "much"}'
+    fails_with much check
+    set_settings {}
+    check
+    same "the quota that was set by hand" "$(config quota)" 9M
+}

@@ -4,6 +4,8 @@
 
 next_check=0 surplus_since=''
 declare -A shown # what `config` prints for "NAME VALUE" of the chart, like 4G for 4096M
+declare -A DEFAULTS=([quota]=2G [max-value]=1M [retain]='revisions:3000000,bytes:2G' [session-ttl]=10s
+    [heartbeat]=100ms [election-timeout]=1000ms)
 
 # Sets `cluster`, `revision`, and `members` to a line "ID STATE POD" for each member in this
 # StatefulSet. The unreachable ones come first, and the leader last.
@@ -69,12 +71,21 @@ quietly() {
     { said=$("$@" 2>&1 >&3); } 3>&1 || { echo "${said:-$* has failed}" >&2 && return 1; }
 }
 
+# A setting that the chart has set goes back to its default when it leaves the values.
 apply_settings() {
-    local name value
+    local name value wanted
+    wanted=$(jq -r '.settings | to_entries[] | "\(.key) \(.value)"' <<<"$config") || return
+    for name in "${!DEFAULTS[@]}"; do
+        [[ -n ${state[setting.$name]:-} && $'\n'$wanted != *$'\n'"$name "* ]] || continue
+        quietly ask config "$name" "${DEFAULTS[$name]}" && save_state "setting.$name=" &&
+            say "$name is ${DEFAULTS[$name]} again, because the values no longer have it"
+    done
     while read -r name value; do
-        [[ -n $name && $(ask config "$name") != "${shown[$name $value]:-}" ]] || continue
-        quietly ask config "$name" "$value" && shown[$name $value]=$(ask config "$name")
-    done <<<"$(jq -r '.settings | to_entries[] | "\(.key) \(.value)"' <<<"$config")"
+        [ -n "$name" ] || continue
+        [[ -z ${state[setting.$name]:-} || $(ask config "$name") != "${shown[$name $value]:-}" ]] || continue
+        quietly ask config "$name" "$value" && save_state "setting.$name=set" &&
+            shown[$name $value]=$(ask config "$name")
+    done <<<"$wanted"
 }
 
 # The members create the claim for backups, so that no way of uninstalling deletes it.
