@@ -272,3 +272,17 @@ END
     check
     same "the quota that was set by hand" "$(config quota)" 9M
 }
+
+# bats test_tags=slow
+@test "status fails while the state Secret is one from before a restore" {
+    use_kubectl 0
+    start_alone
+    cluster status
+    cp "$S/api/q-state" "$S/old"
+    cluster backup "$S/backup.db"
+    cluster restore "$S/backup.db"
+    flock "$S/api.lock" cp "$S/old" "$S/api/q-state"
+    fails_with 'a restarted pod would not come back' cluster status
+    flock "$S/api.lock" rm "$S/api/q-state"
+    cluster status
+}

@@ -111,9 +111,15 @@ pod_leave() {
 
 pod_recorded() { load_state && tr '\t' '\n' <<<"${state[$1]:-}" | sed '/^$/d'; }
 
-# Fails unless the leader has applied the present values, and each Secret works.
+# Fails unless this cluster is the recorded one, its leader has applied the present values, and each Secret works.
 pod_check() {
     local end=$((SECONDS + 60))
+    until load_state; do ((SECONDS < end)) && sleep 1 || return; done
+    if has_other_cluster; then
+        echo "the Secret $STATEFULSET-state names the cluster ${state[cluster]}, but $(cluster_in "$data") is running," \
+            "so a restarted pod would not come back. To keep the running cluster, delete that Secret." >&2
+        return 1
+    fi
     until load_statefulset && load_state && [ "${state[applied]:-}" = "$(config_version)" ]; do
         ((SECONDS < end)) || { echo "no leader has applied the chart's values" >&2 && return 1; }
         sleep 1
