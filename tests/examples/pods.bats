@@ -286,3 +286,15 @@ END
     flock "$S/api.lock" rm "$S/api/q-state"
     cluster status
 }
+
+# bats test_tags=slow
+@test "an older token Secret that is put back leaves the current secret its grace period" {
+    start_alone
+    flock "$S/api.lock" mv "$S/api/q-ci" "$S/old"
+    wait_until 60 test -s "$S/api/q-ci"
+    jq -r '.data.token | @base64d' "$S/api/q-ci" >"$S/current"
+    flock "$S/api.lock" cp "$S/old" "$S/api/q-ci"
+    wait_until 60 grep 'has a new token' "$S/log0"
+    wait_until 60 ci get conf/k
+    same "the value" "$("$QUORUMFS" get conf/k --token-file "$S/current")" v
+}

@@ -10,6 +10,7 @@
 #   tokens     the keys of the tree's access tokens, as the leader saw them last
 #   revoked    the keys that have gone since. They are hashes, not secrets.
 #   managed    the names of the tokens that come from the chart, or once did
+#   issued.NAME   the cluster, and the key on which that token and its Secret last agreed
 #   setting.NAME  "set" while that setting has its value from the chart
 #   applied    the cluster and the configuration that the leader has last gone through
 #   problems   what it could not do then, with tabs between the sentences

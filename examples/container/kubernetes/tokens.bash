@@ -97,14 +97,18 @@ apply_token() {
     local name=$1 path token file grace=1h key=${keys[$1]:-}
     path=$(secret_path "$2" "$3")
     read_secret "$2" "$3" && claim_name "$name" || return
-    [[ -z $key || -z $held || $held_rights != "$(cksum <<<"${files[$name]}") ${*:4}" ]] || return 0
+    if [[ -n $key && -n $held && $held_rights = "$(cksum <<<"${files[$name]}") ${*:4}" ]]; then
+        save_state "issued.$name=$cluster $key"
+        return
+    fi
     write_secret "$path" trial '' '' dryRun=All || return # or each try would change the token
     token=$held
     if [ -z "$key" ]; then
         token=$(quietly ask token create "$name" "${@:4}" --via "$domain") || return
     else
         quietly ask token update "$name" "${@:4}" --for forever || return
-        [ -z "$held" ] || grace=0 # then the tree's secret is that of a backup, and may have leaked
+        # A secret that the chart has not issued last is that of a backup, and may have leaked.
+        [[ -z $held || ${state[issued.$name]:-} = "$cluster $key" ]] || grace=0
         [[ $key = "$held_key" && -n $held ]] ||
             token=$(quietly ask token rotate "$name" --grace $grace --via "$domain") || return
     fi
@@ -112,7 +116,7 @@ apply_token() {
     key_in "$file"
     [[ -z $held || $token = "$held" ]] ||
         note_event "the Secret $2/$3 has a new token, so replace the copies that were made of it"
-    write_secret "$path" "$token" "$key" "$(cksum <<<"$file") ${*:4}"
+    write_secret "$path" "$token" "$key" "$(cksum <<<"$file") ${*:4}" && save_state "issued.$name=$cluster $key"
 }
 
 # Prints a line for each token of the chart, with tabs between the arguments of apply_token.
