@@ -472,8 +472,14 @@ do_recover() {
     for member in $full; do
         end=$(step "$member" end) ||
             die "the data of $member is damaged: delete its volume, or restore a backup"
+        if [ "$end" = outdated ]; then
+            echo "$member has an outdated copy, which is passed over"
+            continue
+        fi
         ends+="$end $member"$'\n' clusters+="${end##* } $member"$'\n'
     done
+    [ -n "$ends" ] || die "nothing was changed, because only outdated copies are left:" \
+        "bring back the volume with the newest data, or restore a backup"
     need_one_cluster
     read -r _ _ _ newest < <(printf %s "$ends" | sort -k1,1nr -k2,2nr)
     echo "$newest has the newest data"

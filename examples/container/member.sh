@@ -142,9 +142,11 @@ step_release() {
     rm -rf "$data.hold" "$data.restore" "$data.new"
 }
 
-# Prints the term and the index at which the log ends, and the id of the cluster.
+# Prints the term and the index at which the log ends, and the id of the cluster. Prints
+# "outdated" instead if the other members have refused this data as an old copy.
 step_end() {
     local report
+    ! grep -qs '^unfit it is outdated: ' "$data/raft/starts" || { echo outdated && return; }
     report=$("$program" check "$data") || { echo "$report" >&2 && return 1; }
     sed -nE 's/.* index [0-9]+-([0-9]+) term [0-9]+-([0-9]+).*/\2 \1/p
         s/^store: .* applied ([0-9]+) of term ([0-9]+).*/\2 \1/p' <<<"$report" |

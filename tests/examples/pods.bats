@@ -298,3 +298,25 @@ END
     wait_until 60 ci get conf/k
     same "the value" "$("$QUORUMFS" get conf/k --token-file "$S/current")" v
 }
+
+# bats test_tags=slow
+@test "recover passes over a volume that was put back to an older snapshot" {
+    use_kubectl 0
+    for n in 0 1 2; do start $n; done
+    wait_until 60 has_voters
+    stop 0
+    cp -a "$S/0" "$S/snapshot"
+    start 0
+    wait_until 60 "$QUORUMFS" put newest v --mount "$S/0/data"
+    wait_until 60 "$QUORUMFS" get newest --mount "$S/1/data"
+    wait_until 60 has_voters
+    stop 0 && stop 2
+    rm -r "$S"/{0,2}
+    mv "$S/snapshot" "$S/0"
+    for n in 0 2; do start $n; done
+    wait_until 60 grep outdated "$S/0/data/raft/starts"
+    cluster recover >"$S/said"
+    grep 'quorumfs-0 has an outdated copy' "$S/said"
+    same "the last change" "$("$QUORUMFS" get newest --mount "$S/0/data")" v
+    test -e "$S/0/data.before/CURRENT"
+}
