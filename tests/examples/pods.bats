@@ -67,6 +67,9 @@ ci() { within 60 "$QUORUMFS" "$@" --token-file <(jq -r '.data.token | @base64d' 
 cluster() { within 60 "$QFS_EXAMPLES/container/cluster.sh" "$@" 3>&-; }
 edit_statefulset() { jq "$1" "$S/api/q" >"$S/new" && mv "$S/new" "$S/api/q"; }
 
+# A daemon that starts without a majority cannot be stopped before its timeout is over.
+use_default_timeout() { export QUORUMFS_TIMEOUT=5s; }
+
 start_alone() {
     edit_statefulset '.spec.replicas = 1'
     start 0
@@ -170,6 +173,7 @@ END
 
 # bats test_tags=slow
 @test "recover keeps what only the admin pod has, also after a failed try" {
+    use_default_timeout
     use_kubectl 1
     for n in 0 1 2 5; do start $n; done
     cluster found
@@ -301,6 +305,7 @@ END
 
 # bats test_tags=slow
 @test "recover passes over a volume that was put back to an older snapshot" {
+    use_default_timeout
     use_kubectl 0
     for n in 0 1 2; do start $n; done
     wait_until 60 has_voters
