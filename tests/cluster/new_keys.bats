@@ -26,7 +26,7 @@ rotate() { # rotate TIMES [OPTION]
     for _ in $(seq "$1"); do
         old=$(key)
         quorumfs member rotate-key "$M1" "${@:2}" || return 1
-        wait_until 30 key_is_not "$old"
+        wait_until 30 key_is_not "$old" || return 1
     done
 }
 
