@@ -23,10 +23,10 @@ PATH=/usr/sbin:/usr/bin:$PATH # Debian's programs, not what a version manager pu
 # examples/quickstart.sh installs what the program needs. Each list adds to those before it.
 packages_of_quick=(libcmocka-dev)
 packages_of_mounts=(bats attr inotify-tools iproute2 netbase util-linux mount procps e2fsprogs
-    python3 curl jq etcd-client openssl strace git rsync vim sqlite3 busybox)
+    python3 python3-hpack curl jq etcd-client openssl strace git rsync vim sqlite3 busybox)
 # Earlier releases need http-parser.
 packages_of_ci=(libhttp-parser-dev linux-libc-dev-arm64-cross linux-libc-dev-amd64-cross
-    etcd-server python3-etcd3 python3-hpack python3-lmdb python3-yaml python3-fusepy
+    etcd-server python3-etcd3 python3-lmdb python3-yaml python3-fusepy
     clang-format clang-tidy shellcheck shfmt black mypy pyflakes3 lintian dpkg-dev file
     man-db groff-base bash-completion make patch systemd libarchive-tools cpio xz-utils
     qemu-system-x86 xfsprogs btrfs-progs prometheus nginx faketime iptables psmisc
