@@ -79,6 +79,13 @@ static struct writer {
     _Atomic int written, failed;
 } writer;
 
+/* With this program's small markers, the leader keeps only 80 writes for a member that fetches the database. On a busy machine
+ * the writer could outrun each fetch, so it waits. test_install.c has a fetch beside a writer. */
+static bool somebody_fetches(void)
+{
+    return is(1, 2, NULL, "installing") || is(1, 3, NULL, "installing");
+}
+
 static void *writer_main(void *arg)
 {
     char name[16], text[4096];
@@ -89,6 +96,10 @@ static void *writer_main(void *arg)
     while (!atomic_load(&writer.stop)) {
         int err;
 
+        if (somebody_fetches()) {
+            usleep(1000);
+            continue;
+        }
         snprintf(name, sizeof name, "w%d", atomic_load(&writer.written) % 50);
         err = member_put(&c.m[1], name, text);
         atomic_fetch_add(&writer.written, 1);
