@@ -2,6 +2,8 @@
 load ../lib/harness
 setup_file() {
     root_file || return 1
+    # One case makes a path that is too long for inotify. The warning can come during the next one.
+    allow_log 'replay: watchers were not told of a change .*: File name too long'
     [ "${QFS_FAILPOINTS:-1}" != 1 ] || export QUORUMFS_FAILPOINTS=${QUORUMFS_FAILPOINTS:+$QUORUMFS_FAILPOINTS,}fs.watch.few=while:$QFS_ROOT/few,fs.feed.match=while:$QFS_ROOT/slow,fs.feed.tail=hold:$QFS_ROOT/hold
     daemon_start
 }
@@ -137,7 +139,6 @@ sys.exit(libc.renameat2(-100, b"b", -100, b"c", 2) and ctypes.get_errno())'
 
 # bats test_tags=timed
 @test "in a tree that is deeper than any path each change is told, and costs little" {
-    allow_log 'replay: watchers were not told of a change .*: File name too long' # streams have no such limit
     local before after
     before=$(awk '/^VmHWM/ { print $2 }' "/proc/$(daemon_pid)/status")
     within 100 python3 - "$T" "$Q/since/$R0/$t/.events" "$Q/watch/$t/.events" <<'P'

@@ -1,7 +1,13 @@
 # Transactions: .quorum/txn/NAME/{tree/,require,commit,status}.
 load ../lib/harness
 # Commits of many megabytes take long on a busy machine.
-setup_file() { root_file && export QUORUMFS_TIMEOUT=$((30 * QFS_TIME_SCALE))s && daemon_start; }
+setup_file() {
+    root_file || return 1
+    # One case makes a path that is too long for inotify. The warning can come during the next one.
+    allow_log 'replay: watchers were not told of a change .*: File name too long'
+    export QUORUMFS_TIMEOUT=$((30 * QFS_TIME_SCALE))s
+    daemon_start
+}
 teardown_file() { unmount_file; }
 setup() {
     enter_test
@@ -415,7 +421,6 @@ P
 }
 
 @test "of a path that is longer than any call takes the end is told" {
-    allow_log 'replay: watchers were not told of a change .*: File name too long'
     within 60 python3 - "$T" <<'P'
 import os, sys
 os.chdir(sys.argv[1])

@@ -455,6 +455,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
 
 @test "deep and long paths" {
     daemon_start
+    allow_log 'replay: watchers were not told of a change .*: File name too long' # the manual states this limit
     local name=$(printf 'n%.0s' {1..200}) i
     (cd "$MNT" && for i in {1..30}; do mkdir "$name" && cd "$name" || exit 1; done && echo v >f && cat f >/dev/null)
     fails_with 'File name too long' cat "$MNT/$(printf "$name/%.0s" {1..30})f"
