@@ -586,6 +586,8 @@ tokens() { quorumfs token "$@" --mount "$M1"; }
 
     install -m 644 /dev/null "$M1/private/top"
     says 0 '--mode overrides that' follows private live --plain
+    says 0 'its mode goes from 600 to 644' follows private live --plain --mode 644
+    [[ $said != *'--mode overrides that'* ]]
     is_quiet follows private live --plain --mode 644
     same mode "$(stat -c %a live/top)" 644
 }
