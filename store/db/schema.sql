@@ -198,7 +198,7 @@ CREATE TABLE lock(
 CREATE INDEX lock_thing ON lock(class, ino, name, id);
 CREATE INDEX lock_session ON lock(session, owner, id);
 
--- For people who open a copy (.quorum/snapshot.db) with sqlite3: documented in quorumfs(5). The store itself never uses them.
+-- For people who open a copy (.quorum/snapshot.db) with sqlite3: documented in quorumfs-control(5). The store itself never uses them.
 
 -- The tree as it is: one row a file, directory or symbolic link; content is a link's target.
 CREATE VIEW files AS
