@@ -22,31 +22,56 @@ for page in "$pages"/*.[1-8]; do
     ! grep -E '```|\]\(|\*\*|T[{}]' <<<"$text" || complain "$page shows markup"
 done
 
+expanded() { awk -f fs/manual/expand.awk "$pages/tables.txt" "$@"; }
+
 # No word is lost on the way from Markdown to the screen.
 words_of() { tr -cs '[:alnum:]' '\n' | tr '[:upper:]' '[:lower:]' | sort -u; }
 while IFS=: read -r source page; do
-    lost=$(comm -23 <(sed -E '/^ *`{3}/d; s/\]\([^)]*\)//g' "fs/manual/$source" | words_of) \
+    lost=$(comm -23 <(expanded "fs/manual/$source" | sed -E '/^ *`{3}/d; s/\]\([^)]*\)//g' | words_of) \
         <(groff -Kutf8 -Tascii -t -man -P-cbou "$pages/$page" | words_of))
     [ -z "$lost" ] || complain "$page lacks these words of $source: $lost"
 done < <(grep -oE '[a-z-]+\.md:[a-z-]+\.[1-8]' fs/manual/CMakeLists.txt)
 
 # has FILE PREFIX WORD...: each word stands in the manual's file, after the prefix.
 has() {
-    local word
+    local word text
+    text=$(expanded "fs/manual/$1")
     (($# > 7)) || complain "found only these words to look for in $1: ${*:3}"
     for word in "${@:3}"; do
-        grep -qE "$2${word//./\\.}([^[:alnum:]-]|\$)" "fs/manual/$1" ||
+        grep -qE "$2${word//./\\.}([^[:alnum:]-]|\$)" <<<"$text" ||
             complain "$1 does not describe \"$word\""
     done
 }
 
 mapfile -t words < <("$quorumfs" __complete)
-has command.md '^quorumfs ' "${words[@]}"
+has command.md '^\| `quorumfs ' "${words[@]}"
 help=$("$quorumfs" help settings)
 mapfile -t words < <(sed -nE '/^Settings of/,$s/^  ([a-z-]+)  +.*/\1/p' <<<"$help")
 has settings.md '^\| [^|]*`' "${words[@]}"
 mapfile -t words < <(sed -nE 's/^    \{\.name = "([^"]+)", \.mode = S_IF.*/\1/p' fs/mount/control/table.c)
 has control.md '^(\| `|### (.*, )?)' "${words[@]}"
+
+# tables.awk has read the tables as the compiler has: the manual has each usage, option and setting
+# that the program prints. The options that many commands share are described once, by hand.
+entries_of_help() {
+    "$quorumfs" help "$@" | awk '/^Example:/ { done = 1 } done { next }
+        /^(usage:|      ) quorumfs |^  [^ ]/ { sub(/^usage:/, " "); print "" } /^ / { printf "%s", $0 }
+        END { print "" }' | grep -vE '^  --(mount |token-file |NAME |via .*QUORUMFS_VIA)'
+}
+without_markup() { tr -d ' `|\\;.'; }
+reference=$(expanded fs/manual/{command*,settings}.md | without_markup | tr -d '\n')
+mapfile -t topics < <("$quorumfs" help | sed -nE 's/^  ([a-z-]+( [a-z-]+)?) +[A-Z].*/\1/p')
+((${#topics[@]} > 30)) || complain "found only these commands: ${topics[*]}"
+for topic in "${topics[@]}" settings; do
+    read -ra words <<<"$topic"
+    entries=$(entries_of_help "${words[@]}" | without_markup)
+    while read -r entry; do
+        [[ $reference == *"$entry"* ]] || complain "the manual lacks this of \"help $topic\": $entry"
+    done <<<"$entries"
+done
+mapfile -t words < <(grep -rlE --include='*.c' 'series_(head|gauge|counter|histogram)\(' fs |
+    xargs grep -ohP '"(# HELP )?\K(quorumfs|etcd|process|grpc)_\w+' | sort -u)
+has metrics.md '^- `' "${words[@]}"
 
 # The messages of this and of earlier releases send users to these sections.
 grep -qx '## Upgrading' fs/manual/command.md || complain "command.md has no section Upgrading"

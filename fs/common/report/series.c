@@ -67,10 +67,9 @@ static void add_member(const struct replica_status *s, struct buf *out)
     char cluster[2 * STORE_CLUSTER_ID_SIZE + 1];
 
     hex_put(s->cluster_id, STORE_CLUSTER_ID_SIZE, cluster);
-    buf_printf(out,
-               "# HELP quorumfs_info Who this is.\n# TYPE quorumfs_info gauge\n"
-               "quorumfs_info{version=\"%s\",cluster=\"%s\",member=\"%u\"} 1\n",
-               QFS_VERSION, cluster, s->member);
+    series_head(out, "quorumfs_info", "gauge", "Who this is.");
+    buf_printf(out, "quorumfs_info{version=\"%s\",cluster=\"%s\",member=\"%u\"} 1\n", QFS_VERSION,
+               cluster, s->member);
     series_gauge(out, "quorumfs_alarm", "1 if this member has an alarm; see status.",
                  s->alarm[0] != 0);
     series_gauge(out, "quorumfs_has_leader", "1 if this member knows a leader.", s->leader != 0);
