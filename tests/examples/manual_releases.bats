@@ -80,7 +80,7 @@ write_app() { types "host1# mkdir -p /mnt/q/app/run && echo 'listen $1;' >/mnt/q
 
 @test "a script notices its killed writer" {
     one_member
-    types releases.md#check-a-writers-exit-status
+    types upgrades.md#check-a-writers-exit-status
 }
 
 @test "a service gets its access to a follower's copy back" {
@@ -90,7 +90,7 @@ write_app() { types "host1# mkdir -p /mnt/q/app/run && echo 'listen $1;' >/mnt/q
         'web7$ quorumfs follow . live --once --line web7.token && stat -Lc %a live/apps | grep 755'
     upgrade 1
     installs this 4
-    types releases.md#keep-a-services-access
+    types upgrades.md#keep-a-services-access
 }
 
 @test "a reload and a check of 0.5.0 get along with what the reload has built" {
@@ -105,7 +105,7 @@ write_app() { types "host1# mkdir -p /mnt/q/app/run && echo 'listen $1;' >/mnt/q
     write_app 82
     types "host1# $follow --reload 'mkdir run/cache'"
     write_app 83
-    types releases.md#let-a-reload-replace-its-files
+    types upgrades.md#let-a-reload-replace-its-files
     for port in 84 85; do
         write_app $port
         types "host1# $follow $builds"
@@ -123,7 +123,7 @@ write_app() { types "host1# mkdir -p /mnt/q/app/run && echo 'listen $1;' >/mnt/q
         "host1# quorumfs follow /mnt/q/app /var/lib/app/live --once --check 'cat ../../ca.pem'"
     upgrade 1
     write_app 81
-    types releases.md#run-a-check-beside-the-copy
+    types upgrades.md#run-a-check-beside-the-copy
 }
 
 @test "variables in a follower's file are renamed" {
@@ -134,7 +134,7 @@ write_app() { types "host1# mkdir -p /mnt/q/app/run && echo 'listen $1;' >/mnt/q
         'host1# printf "%s\n" FROM=/mnt/q/app TO=$HOME/live FILE_MODE=600 "RELOAD=\"sh $HOME/reload.sh\"" >app.conf' \
         "host1# $follow && stat -Lc %a live/site.conf | grep 644 && rm passed"
     upgrade 1
-    types releases.md#rename-a-followers-variable
+    types upgrades.md#rename-a-followers-variable
     holds "$QFS_ROOT/home/host1/passed" '600\n'
     for name in LINE RELAY; do
         types "host1# echo $name=mine >>app.conf && ! $follow" "host1# sed -i s/^$name/MY_OWN_$name/ app.conf && $follow"
@@ -147,7 +147,7 @@ write_app() { types "host1# mkdir -p /mnt/q/app/run && echo 'listen $1;' >/mnt/q
     write_app 80
     types "host1# $create ci --publish app -o ci.token" \
         "host1# $create web7 --read app --via host1:7400 -o web7.token" \
-        "host1# $create web8 --read app -o web8.token" releases.md#prepare-tokens-for-050 \
+        "host1# $create web8 --read app -o web8.token" upgrades.md#prepare-tokens-for-050 \
         'host1# quorumfs token rotate web8 --grace 1d -o web8.token --mount /mnt/q && scp web8.token web8:' \
         'web7$ quorumfs follow app live --token-file web7.token &' \
         'web7$ grep 80 live/site.conf # after a moment' 'web7$ kill $! && wait'
@@ -190,7 +190,7 @@ write_app() { types "host1# mkdir -p /mnt/q/app/run && echo 'listen $1;' >/mnt/q
         'host1# etcdctl --user ann:first get /secret' \
         "host1# $root user passwd ann --interactive=false <<<''"
     upgrade 1
-    types releases.md#set-a-new-password releases.md#check-the-roles-of-a-moved-etcd \
+    types upgrades.md#set-a-new-password upgrades.md#check-the-roles-of-a-moved-etcd \
         "host1# ! curl -sf http://127.0.0.1:2379/v3/auth/authenticate -d '{\"name\": \"ann\"}'" \
         'host1# ! etcdctl --user ann:other-secret get /secret' \
         'host1# etcdctl --user ann:other-secret get /app/conf'
@@ -202,7 +202,7 @@ write_app() { types "host1# mkdir -p /mnt/q/app/run && echo 'listen $1;' >/mnt/q
     types 'host1# quorumfs init /var/lib/quorumfs/q'
     installs this 1
     types "host1# $start 2>log &" 'host1# test -e /mnt/q/.quorum/status # after a moment' \
-        'host1# kill $! && wait' releases.md#unmount-a-placeholder
+        'host1# kill $! && wait' upgrades.md#unmount-a-placeholder
     installs 0.4.1 1
     types 'host1# systemctl start quorumfs@q'
     runs 1 0.4.1
@@ -210,9 +210,9 @@ write_app() { types "host1# mkdir -p /mnt/q/app/run && echo 'listen $1;' >/mnt/q
 
 @test "the options and settings of the older notes bring the old behaviour back" {
     one_member
-    types 'host1# mkdir empty keys && quorumfs put /mnt/q/services/web1 up --ttl 1h' releases.md#release-041 \
+    types 'host1# mkdir empty keys && quorumfs put /mnt/q/services/web1 up --ttl 1h' upgrades.md#remove-files-that-have-a-lease \
         "host1# echo '{\"header\": {}, \"count\": 1, \"kvs\": [{\"key\": \"L2E=\", \"value\": \"dg==\"}]}' >dump.json" \
-        releases.md#release-020 \
+        upgrades.md#import-keys-outside-a-tree \
         'host1# echo reads = cached >>/var/lib/quorumfs/q/quorumfs.conf && systemctl restart quorumfs@q' \
         'host1# quorumfs config get reads --mount /mnt/q | grep -x cached'
     holds "$QFS_ROOT/home/host1/keys/a" v

@@ -72,7 +72,8 @@ def parse(lines: list[str]) -> list[Step]:
 
 def console_lines(page: str, anchor: str) -> Iterator[str]:
     """The lines of the `console` blocks directly below that heading, or of the whole page."""
-    path = SOURCE / page if page == "README.md" else SOURCE / "fs/manual" / page
+    folder = {"README.md": ".", "upgrades.md": "tests/examples"}.get(page, "fs/manual")
+    path = SOURCE / folder / page
     fence = heading = ""
     for line in path.read_text().splitlines():
         if line.startswith("```"):

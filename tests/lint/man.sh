@@ -86,7 +86,7 @@ done
 anchors() { sed -nE '/^`{3}/,/^`{3}/d; /^#+ /{s/^#+ //; s/[^[:alnum:] _-]//g; s/ /-/g; s/.*/\L&/p}' "$1"; }
 
 # Each transcript is typed by a test. Those on Kubernetes are left to tests/kubernetes.
-for file in README.md fs/manual/*.md; do
+for file in README.md fs/manual/*.md tests/examples/upgrades.md; do
     page=${file##*/}
     [ "$page" != kubernetes.md ] || continue
     while read -r anchor; do
