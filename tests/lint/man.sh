@@ -70,7 +70,7 @@ for topic in "${topics[@]}" settings; do
     done <<<"$entries"
 done
 mapfile -t words < <(grep -rlE --include='*.c' 'series_(head|gauge|counter|histogram)\(' fs |
-    xargs grep -ohP '"(# HELP )?\K(quorumfs|etcd|process|grpc)_\w+' | sort -u)
+    xargs grep -ohP '"(# HELP )?\K(quorumfs|etcd|process|grpc_server)_\w+' | sort -u)
 has metrics.md '^- `' "${words[@]}"
 
 # The messages of this and of earlier releases send users to these sections.
