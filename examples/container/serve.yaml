@@ -10,7 +10,7 @@ x-member: &member
   image: localhost/quorumfs
   labels: {quorumfs: member} # cluster.sh finds the containers by this
   restart: on-failure
-x-door: &door
+x-etcd-api: &etcd-api
   ROLE: server
   QUORUMFS_ETCD: "http://0.0.0.0:2379"
   QUORUMFS_ETCD_INSECURE: "yes"
@@ -20,7 +20,7 @@ services:
     <<: *member
     hostname: a
     environment:
-      <<: *door
+      <<: *etcd-api
       QUORUMFS_LISTEN: "a:7400"
       QUORUMFS_ETCD_ADVERTISE: "http://127.0.0.1:23791"
     ports: ["127.0.0.1:23791:2379"]
@@ -29,7 +29,7 @@ services:
     <<: *member
     hostname: b
     environment:
-      <<: *door
+      <<: *etcd-api
       QUORUMFS_LISTEN: "b:7400"
       QUORUMFS_ETCD_ADVERTISE: "http://127.0.0.1:23792"
     ports: ["127.0.0.1:23792:2379"]
@@ -38,7 +38,7 @@ services:
     <<: *member
     hostname: c
     environment:
-      <<: *door
+      <<: *etcd-api
       QUORUMFS_LISTEN: "c:7400"
       QUORUMFS_ETCD_ADVERTISE: "http://127.0.0.1:23793"
     ports: ["127.0.0.1:23793:2379"]

@@ -128,7 +128,7 @@ static int make_cluster(const struct fs_options *o, const struct member_list *l,
     uint8_t cluster_id[STORE_CLUSTER_ID_SIZE];
     struct replica_init init = {.dir = o->dir, .member_id = o->id, .members = l->members,
                                 .n_members = l->n, .token = o->token, .listen = o->listen, .advertise = o->advertise, .from = *o->from ? o->from : NULL,
-                                .bump = bump_of(o), .keys = !l->n && !*o->from && opts_has_door(o), .cluster_id = cluster_id};
+                                .bump = bump_of(o), .keys = !l->n && !*o->from && opts_serves_etcd_api(o), .cluster_id = cluster_id};
     struct progress progress = {.doing = "restoring", .database = o->dir};
     const char *(*settings)[2] = NULL;
     int err = settings_of(o, init.keys, &settings, &init.n_settings);

@@ -1,4 +1,5 @@
-/* The threads of the door and of the control socket do the work. This one only waits for the end.
+/* The threads of the API server and of the control socket do the work. This one only waits for the
+ * end.
  */
 #include "fs/cmd/serve.h"
 
@@ -12,7 +13,7 @@
 
 #include "fs/service/request/request.h"
 #include "fs/service/request/socket.h"
-#include "fs/etcd/door.h"
+#include "fs/etcd/server.h"
 #include "fs/common/member.h"
 #include "fs/common/settings/reach.h"
 #include "store/base/log.h"
@@ -20,7 +21,7 @@
 struct server {
     struct fs_options *opt;
     struct replica *replica;
-    struct door *door;
+    struct api_server *api_server;
     struct staging_queue staging;
     struct control_socket *control;
     int signals;         /* signalfd */
@@ -31,12 +32,12 @@ struct server {
 
 static void on_changed(void *data, const struct store_change *changes, size_t n)
 {
-    door_changed(((struct server *)data)->door, changes, n, changes[n - 1].rev);
+    api_server_changed(((struct server *)data)->api_server, changes, n, changes[n - 1].rev);
 }
 
 static void on_installed(void *data, int64_t rev)
 {
-    door_changed(((struct server *)data)->door, NULL, 0, rev);
+    api_server_changed(((struct server *)data)->api_server, NULL, 0, rev);
 }
 
 static void on_fatal(void *data, int err, const char *why)
@@ -74,24 +75,24 @@ static int start(struct server *server, struct buf *why)
     server->fatal = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (server->signals < 0 || server->fatal < 0)
         return QE_IO;
-    err = door_make(server->opt, &server->door, why);
+    err = api_server_make(server->opt, &server->api_server, why);
     if (!err)
         err = member_start(server->opt, &options, &server->replica, why);
     if (!err)
         err = control_socket_open(server->opt, server->replica, &server->staging, &server->control,
                                   why);
-    return err ? err : door_start(server->door, server->replica, why);
+    return err ? err : api_server_start(server->api_server, server->replica, why);
 }
 
 static void stop(struct server *server)
 {
     if (server->replica) {
         replica_leaving(server->replica);
-        door_stop(server->door);
+        api_server_stop(server->api_server);
         control_socket_close(server->control);
         replica_stop(server->replica);
     }
-    door_free(server->door);
+    api_server_free(server->api_server);
     if (server->signals >= 0)
         close(server->signals);
     if (server->fatal >= 0)

@@ -4,7 +4,7 @@
 
 #include "fs/common/settings/opts.h"
 
-/* Starts the member and its door, calls `ready`, and serves until SIGTERM, SIGINT or SIGHUP.
+/* Starts the member and its API server, calls `ready`, and serves until SIGTERM, SIGINT or SIGHUP.
  * Returns the exit status. `why` gets a sentence if it fails before `ready`. */
 int serve_run(struct fs_options *opt, void (*ready)(void *data), void *data, struct buf *why);
 

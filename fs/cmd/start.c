@@ -13,7 +13,7 @@
 #include "fs/cmd/daemon.h"
 #include "fs/cmd/init.h"
 #include "fs/cmd/serve.h"
-#include "fs/etcd/door.h"
+#include "fs/etcd/server.h"
 #include "fs/mount/host/below.h"
 #include "fs/mount/host/preflight.h"
 #include "fs/mount/mount.h"
@@ -107,7 +107,7 @@ static int prepare_mount(struct fs_options *o, bool *made, struct buf *why)
         return OPTS_EXIT_FAILED;
     if (!*made && !o->dead_mount)
         below_guard(o); /* also if the start fails */
-    if (look_at_dir(o, why) || door_check(o, why))
+    if (look_at_dir(o, why) || api_server_check(o, why))
         return OPTS_EXIT_FAILED;
     /* A new cluster that needs TLS gets it. */
     if (o->create && *o->listen && replica_may_listen(o->listen, true, why))
@@ -213,7 +213,7 @@ static int prepare_serve(struct fs_options *o, struct buf *why)
         free(o->etcd);
         o->etcd = client_memory(strdup(SERVE_DEFAULT_URL));
     }
-    if (look_at_dir(o, why) || door_check(o, why))
+    if (look_at_dir(o, why) || api_server_check(o, why))
         return OPTS_EXIT_FAILED;
     if (o->create && ((*o->listen && replica_may_listen(o->listen, true, why)) ||
                       preflight_make_dir(o->dir, why)))

@@ -18,11 +18,11 @@ target_sources(qfs_fs PRIVATE
     auth/logins.c
     auth/manage.c
     auth/show.c
-    base/door_parts.c
+    base/server_internal.c
     base/errors.c
     base/loop.c
     base/workers.c
-    door.c
+    server.c
     keys/answer.c
     keys/behind.c
     keys/contend.c

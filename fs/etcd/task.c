@@ -15,7 +15,7 @@ void *task_for_call(struct rpc_call *call, size_t size)
         rpc_fail(call, QE_NOMEM);
         return NULL;
     }
-    task->door = rpc_door(call);
+    task->server = rpc_server(call);
     task->call = call;
     rpc_set_data(call, task);
     return task;
@@ -23,13 +23,13 @@ void *task_for_call(struct rpc_call *call, size_t size)
 
 /* ---- Waiting ---- */
 
-static void resume(struct door_mail *mail)
+static void resume(struct api_mail *mail)
 {
-    struct task *task = DOOR_OWNER(mail, struct task, mail);
+    struct task *task = API_OWNER(mail, struct task, mail);
 
-    task->door->n_waiting_tasks--;
+    task->server->n_waiting_tasks--;
     if (task->writes && (task->err == QE_TIMEDOUT || task->err == KEYS_NO_LEADER))
-        task->door->n_failed_writes++;
+        task->server->n_failed_writes++;
     task->writes = false;
     task->then(task);
 }
@@ -48,21 +48,21 @@ static void answered(struct replica_request *request, int err, int64_t rev, uint
 {
     struct task *task = note_result(request, err, rev, ino);
 
-    door_loop_post(task->door->loop, &task->mail);
+    api_loop_post(task->server->loop, &task->mail);
 }
 
 static void answered_soon(struct replica_request *request, int err, int64_t rev, uint64_t ino)
 {
     struct task *task = note_result(request, err, rev, ino);
 
-    door_loop_post_expected(task->door->loop, &task->mail);
+    api_loop_post_expected(task->server->loop, &task->mail);
 }
 
 struct replica_request *task_request(struct task *task, task_cb then)
 {
-    task->door->n_waiting_tasks++;
+    task->server->n_waiting_tasks++;
     task->then = then;
-    task->mail = (struct door_mail){.run = resume};
+    task->mail = (struct api_mail){.run = resume};
     task->request = (struct replica_request){.data = task, .cb = answered};
     return &task->request;
 }
@@ -70,7 +70,7 @@ struct replica_request *task_request(struct task *task, task_cb then)
 struct replica_request *task_quick_request(struct task *task, task_cb then)
 {
     task_request(task, then)->cb = answered_soon;
-    door_loop_expect(task->door->loop);
+    api_loop_expect(task->server->loop);
     return &task->request;
 }
 
@@ -82,10 +82,10 @@ void task_resume(struct task *task, int err, task_cb then)
 void task_await_newest(struct task *task, task_cb then)
 {
     task->err = 0;
-    if (door_has_newest(task->door))
+    if (api_has_newest(task->server))
         then(task);
     else
-        replica_barrier(task->door->replica, task_request(task, then));
+        replica_barrier(task->server->replica, task_request(task, then));
 }
 
 /* ---- Commands ---- */
@@ -101,18 +101,18 @@ void task_submit_command(struct task *task, const struct store_command *cmd, tas
 {
     const struct replica_share share = {
         .weight = task->weight, .is_unordered = true, .is_abandoned = is_abandoned};
-    const int err = door_may_write(task->door);
+    const int err = api_may_write(task->server);
 
     task->writes = task->call != NULL;
     if (err)
         task_resume(task, err, then);
     else
-        replica_submit_shared(task->door->replica, task_request(task, then), cmd, &share);
+        replica_submit_shared(task->server->replica, task_request(task, then), cmd, &share);
 }
 
-struct store_command door_command(const struct rpc_call *call)
+struct store_command api_command(const struct rpc_call *call)
 {
-    const struct door_client *client = door_client(call);
+    const struct api_client *client = api_client(call);
     const struct caller *caller = rpc_caller(call);
 
     return (struct store_command){
@@ -126,7 +126,7 @@ struct store_command door_command(const struct rpc_call *call)
 
 struct store_command task_command(const struct task *task, const struct store_op *op)
 {
-    struct store_command cmd = door_command(task->call);
+    struct store_command cmd = api_command(task->call);
 
     cmd.ops = op;
     cmd.n_ops = 1;
@@ -165,17 +165,17 @@ struct replica_request *task_ask(struct rpc_call *call, const ProtobufCMessage *
         then(call, request, QE_NOMEM);
         return NULL;
     }
-    *t = (struct call_task){{.door = rpc_door(call), .call = call}, request, then};
+    *t = (struct call_task){{.server = rpc_server(call), .call = call}, request, then};
     return task_request(&t->task, resume_call);
 }
 
 void task_ask_newest(struct rpc_call *call, const ProtobufCMessage *request, task_call_cb then)
 {
-    struct door *door = rpc_door(call);
+    struct api_server *server = rpc_server(call);
     struct replica_request *req;
 
-    if (door_has_newest(door))
+    if (api_has_newest(server))
         then(call, request, 0);
     else if ((req = task_ask(call, request, then)))
-        replica_barrier(door->replica, req);
+        replica_barrier(server->replica, req);
 }

@@ -1,8 +1,8 @@
-/* A task is work of a service that waits for the member, and then goes on in the door's loop. */
+/* A task is work of a service that waits for the member, and then goes on in the server's loop. */
 #ifndef QFS_FS_ETCD_TASK_H
 #define QFS_FS_ETCD_TASK_H
 
-#include "fs/etcd/base/door_parts.h"
+#include "fs/etcd/base/server_internal.h"
 
 struct task;
 typedef void (*task_cb)(struct task *task);
@@ -10,8 +10,8 @@ typedef int (*task_read_cb)(struct task *task, struct store_reader *reader);
 
 /* It stays at its address while it waits. `then` always runs, on the loop. */
 struct task {
-    struct door *door;
-    struct rpc_call *call; /* whose work it is; NULL: the door's own */
+    struct api_server *server;
+    struct rpc_call *call; /* whose work it is; NULL: the server's own */
     int err;               /* the result, with the next two as in replica_cb */
     int64_t rev;
     uint64_t ino;
@@ -21,10 +21,10 @@ struct task {
     int64_t keeps; /* a revision; 0: none */
     struct task *prev, *next;
     struct replica_request request;
-    struct door_mail mail;
+    struct api_mail mail;
     /* The rest is for its reads. */
     task_read_cb read;
-    struct door_job job;
+    struct api_job job;
     struct task *prev_read, *next_read;
 };
 /* Allocates a struct of `size` zeros that begins with a task, as the data of the call. NULL: the
@@ -34,10 +34,10 @@ void *task_for_call(struct rpc_call *call, size_t size);
 void task_resume(struct task *task, int err, task_cb then);
 /* The request for a function of replica.h. */
 struct replica_request *task_request(struct task *task, task_cb then);
-/* The same for one that the member answers at once as a rule, many in a row (door_loop_expect). */
+/* The same for one that the member answers at once as a rule, many in a row (api_loop_expect). */
 struct replica_request *task_quick_request(struct task *task, task_cb then);
 /* A command of the call's client, without operations. */
-struct store_command door_command(const struct rpc_call *call);
+struct store_command api_command(const struct rpc_call *call);
 /* The same with one operation. task_submit submits such a command. */
 struct store_command task_command(const struct task *task, const struct store_op *op);
 void task_submit(struct task *task, const struct store_op *op, task_cb then);

@@ -111,7 +111,7 @@ struct fs {
     struct kept *kept;
     struct lingering *linger;
     struct notebook *notebook;       /* host/notebook.h; NULL: the mount ends with this daemon, and began with it */
-    struct door *door;               /* etcd/door.h; NULL: etcd's API is not served */
+    struct api_server *api_server;               /* etcd/server.h; NULL: etcd's API is not served */
     struct feed *_Atomic feed;       /* made with the first stream */
     atomic_int n_telling;            /* kernel.c: notifications that may wait for the loop; -1: no more may begin */
 
@@ -126,7 +126,7 @@ struct fs {
 };
 
 /* Whether clients of etcd's API, or commands with a token, may write through this member. */
-static inline bool fs_has_clients(const struct fs *fs) { return opts_has_door(fs->opt) || (fs->opt->listen && *fs->opt->listen); }
+static inline bool fs_has_clients(const struct fs *fs) { return opts_serves_etcd_api(fs->opt) || (fs->opt->listen && *fs->opt->listen); }
 
 /* The mount that a request came to. */
 static inline struct fs *fs_of(fuse_req_t req) { return fuse_req_userdata(req); }

@@ -24,7 +24,7 @@
 #include "fs/mount/commit/locks.h"
 #include "fs/mount/control/control.h"
 #include "fs/mount/file/heir.h"
-#include "fs/etcd/door.h"
+#include "fs/etcd/server.h"
 #include "fs/mount/file/kept.h"
 #include "fs/mount/file/loss.h"
 #include "fs/mount/file/noted.h"
@@ -156,7 +156,7 @@ static void mount_on_changed(void *data, const struct store_change *changes, siz
     heir_changed(&m->fs, changes, n);
     pages_changed(&m->fs, changes, n);
     sharing_changed(&m->fs, changes, n);
-    door_changed(m->fs.door, changes, n, changes[n - 1].rev);
+    api_server_changed(m->fs.api_server, changes, n, changes[n - 1].rev);
 }
 
 /* The store's thread. */
@@ -183,7 +183,7 @@ static void mount_on_installed(void *data, int64_t rev)
     locks_installed(&m->fs);
     feed_changed(&m->fs, rev);
     replay_installed(&m->fs, rev);
-    door_changed(m->fs.door, NULL, 0, rev);
+    api_server_changed(m->fs.api_server, NULL, 0, rev);
 }
 
 /* The store's thread. */
@@ -332,24 +332,24 @@ static void member_close(struct fs *fs)
 
 static int etcd_make(struct fs *fs)
 {
-    return door_make(fs->opt, &fs->door, mount_of(fs)->why);
+    return api_server_make(fs->opt, &fs->api_server, mount_of(fs)->why);
 }
 
 static void etcd_free(struct fs *fs)
 {
-    door_free(fs->door);
+    api_server_free(fs->api_server);
 }
 
 static int etcd_start(struct fs *fs)
 {
     if (*fs->opt->metrics)
         control_serve_metrics(fs);
-    return door_start(fs->door, fs->replica, mount_of(fs)->why);
+    return api_server_start(fs->api_server, fs->replica, mount_of(fs)->why);
 }
 
 static void etcd_stop(struct fs *fs)
 {
-    door_stop(fs->door);
+    api_server_stop(fs->api_server);
 }
 
 static int device_open(struct fs *fs)

@@ -3,8 +3,8 @@
 # QFS_BUSY_FILES and QFS_BUSY_SECONDS give the size of the storm.
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
-setup_file() { door_cluster_file 3; }
+load ../lib/api
+setup_file() { api_cluster_file 3; }
 teardown_file() { cluster_file_end; }
 setup() { enter_cluster_test && mkdir "$M1/$T"; }
 teardown() { leave_cluster_test; }

@@ -121,7 +121,7 @@ def write_for(directory: Path, files: int, seconds: float) -> list[int]:
         return [len(ends) - 1 for ends in pool.map(write_often, paths, [seconds] * files)]
 
 
-def transactions(writer: Path, other: Path, door: str) -> None:
+def transactions(writer: Path, other: Path, server: str) -> None:
     """Contents that come faster than they can be told are told at a pace, and the last comes last."""
 
     def commit(n: int) -> None:
@@ -130,7 +130,7 @@ def transactions(writer: Path, other: Path, door: str) -> None:
         connection.request("POST", "/v3/kv/txn", json.dumps({"success": steps}))
         assert json.load(connection.getresponse())["succeeded"]
 
-    connection, n = http.client.HTTPConnection(door), 0
+    connection, n = http.client.HTTPConnection(server), 0
     commit(n)
     with watching(other) as watcher:
         before, begun = metric(other, "replayed_total"), time.monotonic()

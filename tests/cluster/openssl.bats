@@ -3,7 +3,7 @@ load ../lib/harness
 load ../lib/netns
 load ../lib/machines
 load ../lib/hosts
-load ../lib/door
+load ../lib/api
 teardown() { hosts_end; }
 
 configure() { # configure N LINE...: openssl.cnf of machine N, from its first section on

@@ -4,7 +4,7 @@
 # shellcheck disable=SC2016,SC2030,SC2031,SC2153,SC2154
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 load ../lib/readers
 
 setup_file() {
@@ -384,7 +384,7 @@ asks() {
 }
 
 # bats test_tags=timed
-@test "a reader that is cut off serves nothing old, and its door stays shut after a start" {
+@test "a reader that is cut off serves nothing old, and its API server stays shut after a start" {
     local ETCD
     ETCD=127.0.0.1:$(free_port)
     lone_member

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034,SC2119,SC2120 # the tests use the variables, and give arguments
-# What remedies.bats and remedies_rare.bats share. Loaded behind harness, cluster, door and commands.
+# What remedies.bats and remedies_rare.bats share. Loaded behind harness, cluster, api and commands.
 
 setup_file() {
     root_file

@@ -8,7 +8,7 @@
 # bats file_tags=slow
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 load ../lib/commands
 load remedies
 

@@ -5,7 +5,7 @@
 # shellcheck disable=SC2016,SC2030,SC2031,SC2154 # $said is set and read within one test
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 load ../lib/commands
 load remedies
 

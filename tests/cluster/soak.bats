@@ -9,7 +9,7 @@
 # bats file_tags=timed
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 load ../lib/readers
 
 setup_file() {

@@ -1,4 +1,4 @@
-"""soak.py ROUNDS MEMBER READER DOOR PID...: works on two mounts and a door, and watches memory.
+"""soak.py ROUNDS MEMBER READER SERVER PID...: works on two mounts and an API server, and watches memory.
 
 It prints the anonymous memory of each process after each round. It fails if one of them grows by
 over 16 bytes a call in most rounds of the second half. So a table may double once.
@@ -20,13 +20,13 @@ CALLS = 10  # in a step
 
 rounds = int(sys.argv[1])
 mounts = [Path(name) for name in sys.argv[2:4]]
-door = sys.argv[4]
+server = sys.argv[4]
 pids = sys.argv[5:]
 opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 def call(path: str, **body: Any) -> Any:
-    with opener.open(f"http://{door}/v3/{path}", json.dumps(body).encode()) as answer:
+    with opener.open(f"http://{server}/v3/{path}", json.dumps(body).encode()) as answer:
         return json.load(answer)
 
 

@@ -5,7 +5,7 @@
 # bats file_tags=slow
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 FIRST_RELEASE=5760ea9
 RELEASE=${QFS_RELEASE:-60e9f7e9}
 setup_file() {
@@ -180,7 +180,7 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     allow_log "$advice"
     load_begins
     for id in $(members); do
-        doors[id]=127.0.0.1:$(door_port)
+        doors[id]=127.0.0.1:$(api_port)
         QUORUMFS_ETCD=http://${doors[id]} replace "$id" "$NEW"
     done
     ETCD=${doors[1]}
@@ -231,7 +231,7 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     local DIR=$QFS_ROOT/alone MNT=$QFS_ROOT/alone-mount token expected='invalid auth token'
     [[ $RELEASE = 0150585 || $RELEASE = ff3bf84 || $RELEASE = f644c60 || $RELEASE = ff248f68 || $RELEASE = c1222c0e || $RELEASE = 60e9f7e9 ]] || skip "no earlier release has passwords"
     allow_log 'etcd: refused'
-    ETCD=127.0.0.1:$(door_port)
+    ETCD=127.0.0.1:$(api_port)
     QUORUMFS=$OLD QUORUMFS_ETCD=http://$ETCD daemon_start
     install -d -o 1234 -m 700 "$MNT/app"
     (umask 077 && printf '%s\n' "root:0:0:$(openssl passwd -6 top)" "a:b%20:1234:1234:$(openssl passwd -5 pw)" \

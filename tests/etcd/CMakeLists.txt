@@ -3,7 +3,7 @@ set(QFS_ETCD_TESTS
     alone
     beside
     clients
-    door
+    server
     gateway
     keys
     members
@@ -20,7 +20,7 @@ if(TARGET quorumfs)
     foreach(subject IN LISTS QFS_ETCD_TESTS)
         qfs_bats_test(etcd/${subject} ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats etcd 600)
     endforeach()
-    qfs_basic_tests(etcd/door)
+    qfs_basic_tests(etcd/server)
     # In the hunt these files need minutes of processor time, and share two processors with five others.
     set_tests_properties(etcd/keys etcd/keys-slow etcd/keys-long etcd/beside-long PROPERTIES TIMEOUT 3600)
 endif()

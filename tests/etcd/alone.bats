@@ -3,7 +3,7 @@
 
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 
 setup_file() {
     root_file
@@ -13,7 +13,7 @@ setup_file() {
     export TOP=$QFS_ROOT/a-directory-with-a-name-that-is-so-long-that-no-address-of-a-socket-has-room-for-it
     install -d -o 1234 "$TOP"
     cp "$QUORUMFS" "$QFS_ROOT/bin/quorumfs"
-    quorumfs init "$TOP/d1" --listen "127.0.0.1:$(door_port)" --closed yes --election-timeout 10s
+    quorumfs init "$TOP/d1" --listen "127.0.0.1:$(api_port)" --closed yes --election-timeout 10s
     at 1 serve_start
 }
 
@@ -27,9 +27,9 @@ teardown_file() {
 
 # shellcheck disable=SC2086 # $AS has words
 quorumfs() { within 60 $AS "$QFS_ROOT/bin/quorumfs" "$@" 3>&-; }
-at() { DIR=$TOP/d$1 MNT=$QFS_ROOT/m$1 ETCD=127.0.0.1:$(door_port) "${@:2}"; }
+at() { DIR=$TOP/d$1 MNT=$QFS_ROOT/m$1 ETCD=127.0.0.1:$(api_port) "${@:2}"; }
 ask() { quorumfs "$@" --mount "$TOP/d1"; }
-join() { quorumfs init "$TOP/d$1" --join "$2" --listen "127.0.0.1:$(door_port)"; }
+join() { quorumfs init "$TOP/d$1" --join "$2" --listen "127.0.0.1:$(api_port)"; }
 
 @test "settings are shown and changed, and a refusal says why" {
     ask config quota 64MB

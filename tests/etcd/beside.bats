@@ -3,7 +3,7 @@
 
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 load ../lib/etcd
 
 setup_file() {
@@ -18,7 +18,7 @@ teardown_file() { nothing_left; }
 # Each test has an empty quorumfs at $OURS, which ctl talks to, and an empty etcd at $THEIRS.
 setup() {
     S=$QFS_ROOT/s$BATS_TEST_NUMBER
-    DIR=$S/data ETCD=127.0.0.1:$(door_port) THEIRS=http://127.0.0.1:$(door_port) OURS=http://$ETCD
+    DIR=$S/data ETCD=127.0.0.1:$(api_port) THEIRS=http://127.0.0.1:$(api_port) OURS=http://$ETCD
     mkdir "$S"
     "$QUORUMFS" init "$DIR" --bump-revision 1000000 --max-value 2M
     serve_start

@@ -3,9 +3,9 @@
 
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 
-setup_file() { door_file; }
+setup_file() { api_file; }
 teardown_file() { unmount_file; }
 setup() {
     started=()
@@ -134,7 +134,7 @@ END
 @test "a new cluster can begin above the revision of an etcd, whose watchers then list anew" {
     local keys DIR MNT ETCD
     for keys in "at its first start" "from the beginning"; do
-        DIR=$S/$keys MNT=$QFS_ROOT/moved ETCD=127.0.0.1:$(door_port)
+        DIR=$S/$keys MNT=$QFS_ROOT/moved ETCD=127.0.0.1:$(api_port)
         if [ "$keys" = "from the beginning" ]; then
             "$QUORUMFS" init "$DIR" --bump-revision 5000
         else

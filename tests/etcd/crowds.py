@@ -18,20 +18,22 @@ Event = tuple[int, str, str]
 LOCK = {"name": b64(PREFIX + "l")}
 
 
-def door_seconds() -> float:
+def api_seconds() -> float:
     with open(MOUNT + ".pid") as file:
         for task in pathlib.Path(f"/proc/{int(file.read())}/task").iterdir():
             if (task / "comm").read_text() == "qfs-etcd\n":
                 return int((task / "schedstat").read_text().split()[0]) / 1e9
-    sys.exit("the door has no thread")
+    sys.exit("the API server has no thread")
 
 
 @contextlib.contextmanager
-def door_takes_less_than(seconds: float) -> Iterator[None]:
-    before = door_seconds()
+def api_takes_less_than(seconds: float) -> Iterator[None]:
+    before = api_seconds()
     yield
-    spent = door_seconds() - before
-    expect(f"{spent:.2f} s of the door's thread are below {seconds:.2f} s", spent < seconds, True)
+    spent = api_seconds() - before
+    expect(
+        f"{spent:.2f} s of the API server's thread are below {seconds:.2f} s", spent < seconds, True
+    )
 
 
 def creation(first: str, end: str = "", **options: object) -> Message:
@@ -67,7 +69,7 @@ def many_ranges() -> None:
     watch = watch_all([creation(f"n/{i}/", f"n/{i}0") for i in range(10_000)])
     for _ in range(10_000):
         watch.next()
-    with door_takes_less_than(1):
+    with api_takes_less_than(1):
         call("kv/deleterange", ALL)
         put(["n/77/x"])
         expect("who gets the event", watch.next()["watch_id"], "78")
@@ -80,11 +82,11 @@ def one_event_each() -> None:
     watch = watch_all([creation(name) for name in names])
     for _ in names:
         watch.next()
-    with door_takes_less_than(1):
+    with api_takes_less_than(1):
         rev = revision(call("kv/deleterange", ALL))
         wanted = {i + 1: [(rev, "DELETE", name)] for i, name in enumerate(names)}
         expect("the deletions", events_by_id(watch, len(names)), wanted)
-    with door_takes_less_than(1):
+    with api_takes_less_than(1):
         watch = watch_all(
             [creation(name, start_revision=first, filters=["NOPUT"]) for name in names]
         )
@@ -171,7 +173,7 @@ def many_writes() -> None:
     """Long keys that begin alike are slow to compare. The last put has the key of the first."""
     puts = [{"request_put": {"key": b64(f"{PREFIX}{i % 4095:0200}")}} for i in range(4096)]
     txns = [{"request_txn": {"success": puts[i : i + 64]}} for i in range(0, 4096, 64)]
-    with door_takes_less_than(1):
+    with api_takes_less_than(1):
         for _ in range(20):
             error = json.load(send("kv/txn", {"success": txns}))["error"]
             expect("the refusal", error, "etcdserver: duplicate key given in txn request")
@@ -181,16 +183,16 @@ def long_paths() -> None:
     """The check of a user's rights makes the path of each key, also of one that is not there."""
     for byte in "~/":
         gets = [{"request_range": {"key": b64(PREFIX + byte * 16_000)}}] * 60
-        before = door_seconds()
+        before = api_seconds()
         for _ in range(20):
             call("kv/txn", {"success": gets})
-        with door_takes_less_than(1.5 * (door_seconds() - before) + 0.2), as_nobody():
+        with api_takes_less_than(1.5 * (api_seconds() - before) + 0.2), as_nobody():
             for _ in range(20):
                 expect("answers", len(call("kv/txn", {"success": gets})["responses"]), len(gets))
 
 
 def longest_turn(folder: str) -> float:
-    """The door's longest time for another client, while a user's watchers catch up."""
+    """The API server's longest time for another client, while a user's watchers catch up."""
     first = put([f"{folder}/{i}" for i in range(40)])
     requests = [creation(folder + "/", folder + "0", start_revision=first)] * 10
     with as_nobody():
@@ -200,10 +202,10 @@ def longest_turn(folder: str) -> float:
     with concurrent.futures.ThreadPoolExecutor() as pool:
         events = pool.submit(events_by_id, watch, 400)
         while not events.done():
-            before = door_seconds()
+            before = api_seconds()
             other.request("GET", "/livez")
             other.getresponse().read()
-            turns.append(door_seconds() - before)
+            turns.append(api_seconds() - before)
         events.result()
     return max(turns)
 
@@ -278,33 +280,33 @@ def hidden_in_long_queue() -> None:
 
 
 def cost_of_free_lock() -> float:
-    """The door's seconds for a caller without a queue, under the present load."""
+    """The API server's seconds for a caller without a queue, under the present load."""
     requests = [{**r, "name": b64(f"{PREFIX}free{i}")} for i, r in enumerate(lock_requests(1000))]
-    before = door_seconds()
+    before = api_seconds()
     for caller in queue_up(requests).values():
         caller.getresponse().read()
         caller.close()
-    return (door_seconds() - before) / len(requests)
+    return (api_seconds() - before) / len(requests)
 
 
 def cost_of_queue() -> None:
     requests = lock_requests(6001)
     held = name_of(call("lock/lock", requests.pop()))
     free = cost_of_free_lock()
-    with door_takes_less_than(6000 * 1.5 * free):
-        before = door_seconds()
+    with api_takes_less_than(6000 * 1.5 * free):
+        before = api_seconds()
         callers = queue_up(requests[:2000])
-        first_third = door_seconds() - before
+        first_third = api_seconds() - before
         callers |= queue_up(requests[2000:4000])
-        with door_takes_less_than(2.5 * first_third):  # a quadratic cost would make it 5 times
+        with api_takes_less_than(2.5 * first_third):  # a quadratic cost would make it 5 times
             callers |= queue_up(requests[4000:])
-    with door_takes_less_than(3000 * free):
+    with api_takes_less_than(3000 * free):
         watch = Watch()
         for name in list(callers)[:2999:-1]:
             callers.pop(name).close()
         expect("what happens then", {kind for _, kind, _ in watch.events(3000)}, {"DELETE"})
         watch.lines.close()
-    with door_takes_less_than(3000 * 2 * free):
+    with api_takes_less_than(3000 * 2 * free):
         hand_over(held, callers)
 
 

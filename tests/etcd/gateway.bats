@@ -3,9 +3,9 @@
 
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 
-setup_file() { door_file; }
+setup_file() { api_file; }
 teardown_file() { unmount_file; }
 setup() {
     enter_test
@@ -78,5 +78,5 @@ headless() { sed -E 's/"header":\{[^}]*\},?//g'; }
     wait_until 5 grep -q '"type":"DELETE"' "$S/said"
     grep -q '"events":\[{"kv":{.*"value":"b25l"' "$S/said"
     kill $watcher
-    becomes "open calls" 0 door_metric calls
+    becomes "open calls" 0 api_metric calls
 }

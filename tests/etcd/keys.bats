@@ -3,10 +3,10 @@
 
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 load ../lib/etcd
 
-setup_file() { door_file; }
+setup_file() { api_file; }
 teardown_file() { unmount_file; }
 setup() { enter_test; }
 teardown() {
@@ -101,10 +101,10 @@ entries() { find . -mindepth 1 | wc -l; }
 @test "a Txn of 4,096 puts is checked at little cost" { crowds many_writes; }
 
 # bats test_tags=timed
-@test "long keys that need escapes cost the door no more for a user than for root" { crowds long_paths; }
+@test "long keys that need escapes cost the API server no more for a user than for root" { crowds long_paths; }
 
 # bats test_tags=timed
-@test "events of keys with escapes hold up the door no longer than others" { crowds escaped_events; }
+@test "events of keys with escapes hold up the API server no longer than others" { crowds escaped_events; }
 
 # bats test_tags=slow
 @test "a watcher with progress_notify hears of revisions without its keys" { keys progress_notify; }

@@ -1,12 +1,12 @@
 #!/usr/bin/env bats
-# The doors of three members: the list of members, the leader, and a member without a majority.
+# The API servers of three members: the list of members, the leader, and a member without a majority.
 # shellcheck disable=SC2034 # the harness reads these variables
 
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 
-setup_file() { QUORUMFS_READS=linearizable door_cluster_file 3; }
+setup_file() { QUORUMFS_READS=linearizable api_cluster_file 3; }
 teardown_file() { cluster_file_end; }
 setup() { enter_cluster_test; }
 teardown() { leave_cluster_test; }

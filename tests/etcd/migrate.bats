@@ -3,7 +3,7 @@
 
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 load ../lib/etcd
 
 setup_file() {
@@ -18,7 +18,7 @@ teardown_file() { nothing_left; }
 # Each test has an empty cluster at $NEW, which ctl talks to. old_start makes an etcd at $OLD.
 setup() {
     S=$QFS_ROOT/s$BATS_TEST_NUMBER
-    DIR=$S/data ETCD=127.0.0.1:$(door_port) OLD=127.0.0.1:$(door_port)
+    DIR=$S/data ETCD=127.0.0.1:$(api_port) OLD=127.0.0.1:$(api_port)
     NEW=http://$ETCD OLD_OPTIONS=() MOVER='' PROXY=''
     mkdir "$S"
     "$QUORUMFS" init "$DIR" --bump-revision 100000 --max-txn-ops 100
@@ -276,7 +276,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     old_start http
     put_many /a/ 200
     for n in {1..80}; do head -c 1000000 /dev/zero | old put "/b/$n" >/dev/null; done
-    proxy=127.0.0.1:$(door_port)
+    proxy=127.0.0.1:$(api_port)
     etcd grpc-proxy start --endpoints "$OLD" --listen-addr "$proxy" --data-dir "$S/proxy" 2>"$S/proxy.log" 3>&- &
     PROXY=$!
     ETCD=$proxy wait_until 20 ctl get ready
@@ -328,7 +328,7 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     fails_with 'NEW comes second' migrate "$NEW" "$OLD" --once --replace
     fails_with 'the same cluster' migrate "$NEW" "$NEW" --once --replace
     fails_with 'belong to different clusters' migrate "$OLD" "$NEW,$OLD"
-    fails_with 'Connection refused' migrate "http://127.0.0.1:$(door_port)" "$NEW"
+    fails_with 'Connection refused' migrate "http://127.0.0.1:$(api_port)" "$NEW"
     fails_with 'a running etcd is given as http://HOST:PORT' migrate "${OLD#*//}" "$NEW"
     fails_with 'bad address' migrate "$OLD" "$ETCD"
     fails_with 'has no https' migrate "$OLD" "$NEW" --cacert "$PKI/ca.pem"
@@ -364,11 +364,11 @@ has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1
     secure_old
     ctl user add root:first && ctl user grant-role root root && ctl auth enable
     serve_stop
-    new=https://127.0.0.1:$(door_port)
+    new=https://127.0.0.1:$(api_port)
     serve_start --etcd "$new" --etcd-cert "$PKI/server.pem" --etcd-key "$PKI/server.key"
     fails_with 'certificate' migrate "$OLD" "$new" --once --user root:top --to-user root:first
     fails_with 'see --to-user' migrate "$OLD" "$new" --once --user root:top --to-cacert "$PKI/ca.pem"
-    migrate "$OLD" "https://127.0.0.1:$(door_port),$new" --once --user root:top \
+    migrate "$OLD" "https://127.0.0.1:$(api_port),$new" --once --user root:top \
         --to-cacert "$PKI/ca.pem" --to-user root:first
     same "the key" "$(ETCD=$new ctl --cacert "$PKI/ca.pem" --user root:top get /app/k --print-value-only)" v
 }

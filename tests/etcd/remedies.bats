@@ -5,7 +5,7 @@
 # bats file_tags=slow
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 load ../lib/etcd
 load ../lib/commands
 
@@ -18,7 +18,7 @@ teardown_file() { nothing_left; }
 # ctl talks to the cluster at $OURS, and theirs to the etcd at $THEIRS.
 setup() {
     S=$QFS_ROOT/s$BATS_TEST_NUMBER
-    DIR=$S/data ETCD=127.0.0.1:$(door_port) THEIRS=http://127.0.0.1:$(door_port)
+    DIR=$S/data ETCD=127.0.0.1:$(api_port) THEIRS=http://127.0.0.1:$(api_port)
     OURS=http://$ETCD
     mkdir "$S"
 }

@@ -3,10 +3,10 @@
 
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 
 setup_file() {
-    door_file
+    api_file
     export HASH USERS=$MNT/.etcd-users ROLES=$MNT/.etcd-roles
     HASH=$(openssl passwd -5 pw)
     allow_log 'etcd: (refused|\.etcd-)'

@@ -4,10 +4,10 @@
 
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 
 setup_file() {
-    door_file
+    api_file
     allow_log 'etcd: (dropped|refused) a (client|call)'
 }
 teardown_file() { unmount_file; }
@@ -16,14 +16,14 @@ setup() { enter_test; }
 teardown() {
     local gauge
     for gauge in connections calls request_bytes unsent_bytes; do
-        becomes "$gauge afterwards" 0 door_metric $gauge || return 1
+        becomes "$gauge afterwards" 0 api_metric $gauge || return 1
     done
     leave_test
 }
 
-# with_own_door COMMAND...: on a member that is started for it.
-with_own_door() (
-    DIR=$S/data MNT=$QFS_ROOT/own$BATS_TEST_NUMBER ETCD=127.0.0.1:$(door_port)
+# with_own_api COMMAND...: on a member that is started for it.
+with_own_api() (
+    DIR=$S/data MNT=$QFS_ROOT/own$BATS_TEST_NUMBER ETCD=127.0.0.1:$(api_port)
     daemon_start --etcd "http://$ETCD" && "$@"
     status=$?
     daemon_stop && return $status
@@ -48,7 +48,7 @@ with_own_door() (
 # bats test_tags=slow
 @test "unfinished requests take bounded memory, and others are served" {
     needs_failpoints # on a busy machine the first would be given up before the last is sent
-    QUORUMFS_TEST_ETCD_PATIENCE_MS=600000 with_own_door rude hoard
+    QUORUMFS_TEST_ETCD_PATIENCE_MS=600000 with_own_api rude hoard
 }
 
 @test "a client that takes no answers takes bounded memory, and others are served" {
@@ -59,13 +59,13 @@ with_own_door() (
 # bats test_tags=slow
 @test "a client that stalls is dropped" {
     needs_failpoints
-    QUORUMFS_TEST_ETCD_PATIENCE_MS=1000 with_own_door rude stall
+    QUORUMFS_TEST_ETCD_PATIENCE_MS=1000 with_own_api rude stall
 }
 
 @test "connections leave descriptors to the mount, and silent ones make room" {
     printf '#!/bin/sh\nexec prlimit --nofile=1024 "%s" "$@"\n' "$QUORUMFS" >"$S/limited"
     chmod +x "$S/limited"
-    QUORUMFS=$S/limited with_own_door rude crowd 495
+    QUORUMFS=$S/limited with_own_api rude crowd 495
 }
 
 # bats test_tags=long

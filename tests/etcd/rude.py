@@ -1,4 +1,4 @@
-"""rude.py CASE HOST:PORT [ARGUMENT...]: a client of the door that misbehaves in one way.
+"""rude.py CASE HOST:PORT [ARGUMENT...]: a client of the API server that misbehaves in one way.
 
 Each case checks how it is refused, and that a client with good manners is served meanwhile. It
 writes HTTP/2's frames itself, since a library would refuse to write most of them.
@@ -72,7 +72,7 @@ def delimited(number: int, payload: bytes) -> bytes:
 
 
 def rest_of(sock: socket.socket) -> bytes:
-    """What comes until the door closes the connection."""
+    """What comes until the API server closes the connection."""
     said = b""
     try:
         while piece := sock.recv(MIB):
@@ -110,7 +110,7 @@ class Http2:
         return self.head(path, *more) + frame(DATA, END_STREAM, self.stream, message(b""))
 
     def send(self, path: str, body: bytes, end: bool = True) -> int:
-        """Keeps within the windows: the door opens them before it answers a second ping."""
+        """Keeps within the windows: the API server opens them before it answers a second ping."""
         self.sock.sendall(self.head(path))
         for at in range(0, len(body), 16384):
             if at and at % (MIB // 4) == 0:
@@ -337,7 +337,7 @@ def deaf() -> None:
 
 
 def stall() -> None:
-    """For a door whose patience is short."""
+    """For an API server whose patience is short."""
     paused = connect()
     paused.sendall(request("watch", b'{"create_request":{"key":"cA=="}}'))
     paused.recv(1000)
@@ -410,7 +410,7 @@ def logins() -> None:
 
 
 def crowd() -> None:
-    """ARGUMENT: how many connections the door admits."""
+    """ARGUMENT: how many connections the API server admits."""
 
     def ask(sock: socket.socket) -> bytes:
         sock.sendall(request("maintenance/alarm", b""))

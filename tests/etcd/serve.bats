@@ -1,17 +1,17 @@
 #!/usr/bin/env bats
-# Starting and stopping a door, with a mount and without one; its settings; snapshots.
+# Starting and stopping an API server, with a mount and without one; its settings; snapshots.
 
 bats_require_minimum_version 1.5.0
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 
 setup_file() { root_file; }
 teardown_file() { nothing_left; }
 
 setup() {
     S=$QFS_ROOT/s$BATS_TEST_NUMBER
-    DIR=$S/data MNT=$S/mnt ETCD=127.0.0.1:$(door_port)
+    DIR=$S/data MNT=$S/mnt ETCD=127.0.0.1:$(api_port)
     mkdir -m 1777 "$S"
     cd "$S" || return 1
 }
@@ -25,7 +25,7 @@ teardown() {
 quorumfs() { within 30 "$QUORUMFS" "$@" 3>&-; }
 refused() { fails_with "$1" quorumfs serve "$DIR" "${@:2}" && absent "$DIR"; }
 
-@test "without the setting there is no door" {
+@test "without the setting there is no API server" {
     daemon_start
     run ! grep -r qfs-etcd "/proc/$(daemon_pid)/task" --include=comm
     run ! grep etcd_ "$MNT/.quorum/metrics"
@@ -56,7 +56,7 @@ refused() { fails_with "$1" quorumfs serve "$DIR" "${@:2}" && absent "$DIR"; }
 
 @test "a port for metrics has the pages and no keys, also beyond loopback" {
     local pages
-    pages=127.0.0.1:$(door_port)
+    pages=127.0.0.1:$(api_port)
     serve_start --etcd-user root --etcd-metrics "http://0.0.0.0:${pages#*:}"
     ctl put /k v
     same "health" "$(ETCD=$pages series quorumfs_healthy)" 1
@@ -143,7 +143,7 @@ first_of_watch() {
 
 @test "a watch from revision 1 works in a new cluster, unless files came before the keys" {
     local options
-    for options in '' '--bump-revision 1000' "--id 1 --cluster 1=127.0.0.1:$(door_port)"; do
+    for options in '' '--bump-revision 1000' "--id 1 --cluster 1=127.0.0.1:$(api_port)"; do
         # shellcheck disable=SC2086 # several words
         quorumfs init "$DIR" $options
         serve_start

@@ -2,9 +2,9 @@
 # No client holds up the others.
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 
-setup_file() { door_file --timeout 60s; }
+setup_file() { api_file --timeout 60s; }
 teardown_file() { unmount_file; }
 
 @test "a put passes the heavy Txns of a client, and those of a client that has gone do not run" {

@@ -4,24 +4,24 @@
 load ../lib/harness
 load ../lib/cluster
 load ../lib/readers
-load ../lib/door
+load ../lib/api
 
-# reader_with_door NAME [OPTION of invite...]: its door is ${E<NAME>}.
-reader_with_door() {
+# reader_with_api NAME [OPTION of invite...]: its API server is ${E<NAME>}.
+reader_with_api() {
     local address
     reader_join "$1" "$(reader_line "${@:2}")" >/dev/null
-    address=127.0.0.1:$(door_port)
+    address=127.0.0.1:$(api_port)
     export "E$1=$address"
     echo "etcd = http://$address" >>"$QFS_ROOT/d$1/quorumfs.conf"
     readers_start "$1"
 }
 
 setup_file() {
-    door_cluster_file 3
+    api_cluster_file 3
     allow_readers
     allow_log 'etcd: refused'
-    reader_with_door rw
-    reader_with_door ro --read-only
+    reader_with_api rw
+    reader_with_api ro --read-only
     export HASH
     HASH=$(openssl passwd -5 pw)
     (umask 077 && echo "root::root:$HASH" >"$QFS_ROOT/m1/.etcd-users")
@@ -29,7 +29,7 @@ setup_file() {
 }
 teardown_file() { readers_end && cluster_file_end; }
 
-at() { local door=E$1 && ETCD=${!door} "${@:2}"; }
+at() { local server=E$1 && ETCD=${!server} "${@:2}"; }
 as() { post "$2" "{${3:-}}" -H "Authorization: $1"; } # as TOKEN CALL FIELDS
 
 # takers TOKEN: the machines that take it.

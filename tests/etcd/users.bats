@@ -1,11 +1,11 @@
 #!/usr/bin/env bats
 # Who a client is: by its socket, by the setting etcd-user, by a password, by a certificate. Only
-# root may move the leader, so that call tells who the door takes a client for.
+# root may move the leader, so that call tells who the API server takes a client for.
 # shellcheck disable=SC2034 # the harness reads these variables
 
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 
 # revoke [FILE...]: $PKI/crl lists these certificates, and no others.
 revoke() {
@@ -20,17 +20,17 @@ revoke() {
 setup_file() {
     root_file
     export PKI=$QFS_ROOT/pki ETCD TLS HASH USERS=$MNT/.etcd-users
-    ETCD=127.0.0.1:$(door_port) TLS=127.0.0.1:$(door_port) HASH=$(openssl passwd -6 secret)
+    ETCD=127.0.0.1:$(api_port) TLS=127.0.0.1:$(api_port) HASH=$(openssl passwd -6 secret)
     mkdir "$PKI"
     certificate top root
     certificate ca authority top true # only this intermediate one is in etcd-ca
-    certificate door first ca
+    certificate server first ca
     certificate admin system:admin ca
     certificate ann ann ca
     certificate stranger system:admin
     revoke
     export QUORUMFS_ETCD="http://$ETCD,https://$TLS,unix:$QFS_ROOT/socket"
-    daemon_start --etcd-ca "$PKI/ca.pem" --etcd-cert "$PKI/door.pem" --etcd-key "$PKI/door.key" \
+    daemon_start --etcd-ca "$PKI/ca.pem" --etcd-cert "$PKI/server.pem" --etcd-key "$PKI/server.key" \
         --etcd-crl "$PKI/crl"
     allow_log 'etcd: (refused|\.etcd-users)'
 }
@@ -65,14 +65,14 @@ all_threads_are_stopped() { ! grep -h ^State "/proc/$(daemon_pid)"/task/*/status
 
 @test "a client that has closed its socket is not taken for root" {
     local failed
-    failed=$(door_metric refused_total)
+    failed=$(api_metric refused_total)
     cd / && unset OLDPWD # a shell looks at both directories, and would wait for the stopped daemon
     kill -STOP "$(daemon_pid)"
     wait_until 5 all_threads_are_stopped
     within 30 setpriv --reuid=1234 bash -c \
         "printf 'POST /v3/maintenance/alarm HTTP/1.1\r\n\r\n' >/dev/tcp/${ETCD/://}" || true
     kill -CONT "$(daemon_pid)"
-    becomes refusals $((failed + 1)) door_metric refused_total
+    becomes refusals $((failed + 1)) api_metric refused_total
     expect_log 'the kernel does not tell who owns its socket'
 }
 
@@ -88,7 +88,7 @@ from_afar() {
 
 # bats test_tags=slow
 @test "a client of another machine has no name, unless etcd-user gives it one" {
-    local run=(unshare --net bash -c ". $QFS_LIB/harness.bash; . $QFS_LIB/door.bash
+    local run=(unshare --net bash -c ". $QFS_LIB/harness.bash; . $QFS_LIB/api.bash
         $(declare -f taken_for from_afar); from_afar \"\$@\"" -)
     export S
     same "without etcd-user" "$("${run[@]}")" '"etcdserver: user name is empty"}
@@ -209,7 +209,7 @@ subject() { showing admin --verbose | sed -n 's/^\* *subject: //p'; }
 @test "a renewed certificate is used without a restart" {
     allow_log 'keeps the old certificates' # between the two files
     same "at first" "$(subject)" CN=first
-    certificate door second ca
+    certificate server second ca
     becomes "the subject" CN=second subject
 }
 
@@ -219,15 +219,15 @@ health_has() { grep -q "$1" "$MNT/.quorum/health"; }
 @test "health tells of a certificate that has ended, and of one that is damaged" {
     local end='s/^quorumfs_certificate_end_timestamp_seconds //p'
     allow_log 'keeps the old certificates|has expired'
-    cp "$PKI/door.pem" good.pem
+    cp "$PKI/server.pem" good.pem
     (($(sed -n "$end" "$MNT/.quorum/metrics") > EPOCHSECONDS))
-    openssl req -new -key "$PKI/door.key" -subj /CN=ended |
-        openssl x509 -req -CA "$PKI/ca.pem" -CAkey "$PKI/ca.key" -days 0 -out "$PKI/door.pem"
-    wait_until 20 health_has 'door.pem" has expired'
+    openssl req -new -key "$PKI/server.key" -subj /CN=ended |
+        openssl x509 -req -CA "$PKI/ca.pem" -CAkey "$PKI/ca.key" -days 0 -out "$PKI/server.pem"
+    wait_until 20 health_has 'server.pem" has expired'
     (($(sed -n "$end" "$MNT/.quorum/metrics") <= EPOCHSECONDS))
-    { cat good.pem && sed 3d "$PKI/ca.pem"; } >"$PKI/door.pem"
-    wait_until 20 health_has 'door.pem" is damaged: only 1 of 2'
-    { printf '\xef\xbb\xbf' && sed 's/^/  /; s/$/\r/' good.pem; } >"$PKI/door.pem"
+    { cat good.pem && sed 3d "$PKI/ca.pem"; } >"$PKI/server.pem"
+    wait_until 20 health_has 'server.pem" is damaged: only 1 of 2'
+    { printf '\xef\xbb\xbf' && sed 's/^/  /; s/$/\r/' good.pem; } >"$PKI/server.pem"
     wait_until 20 health_has '^ok$'
     same "with the file from another editor" "$(showing ann)" root
 }

@@ -1,15 +1,15 @@
 #!/usr/bin/env bats
-# In the root of a tree with etcd's keys on, from-etcd.py and to-etcd.py name keys as the door does.
+# In the root of a tree with etcd's keys on, from-etcd.py and to-etcd.py name keys as the API server does.
 # The members here serve etcd's API, so they also stand for the etcd at the other end.
 
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 
 setup_file() {
-    door_file || return 1
+    api_file || return 1
     export OTHER
-    OTHER=127.0.0.1:$(door_port)
+    OTHER=127.0.0.1:$(api_port)
     other serve_start
 }
 teardown_file() { other serve_stop && unmount_file; }
@@ -40,7 +40,7 @@ files() { find . -name .quorum -prune -o -type f -printf '%P\n' | LC_ALL=C sort 
 pairs() { ctl get --prefix '' --hex; }
 keys() { ctl get --prefix '' --keys-only | grep . | paste -sd' '; }
 
-@test "each key gets the file in which the door finds it, and comes back from there" {
+@test "each key gets the file in which the API server finds it, and comes back from there" {
     local key before x251 x255
     x251=$(printf 'x%.0s' {1..251})
     x255=${x251}xxxx
@@ -56,7 +56,7 @@ keys() { ctl get --prefix '' --keys-only | grep . | paste -sd' '; }
     before=$(other pairs)
     import .
     for key in "${!paths[@]}"; do same "file of $key" "$(<"${paths[$key]}")" "$key"; done
-    same "what the door has" "$(pairs)" "$before"
+    same "what the API server has" "$(pairs)" "$before"
     other ctl del --from-key ''
     export_to_other ".quorum/at/$(rev)"
     same "what came back" "$(other pairs)" "$before"

@@ -81,10 +81,12 @@ bool __wrap_replica_barrier_needed(struct replica *r)
 }
 
 /* There are no users and roles. */
-int __wrap_rules_read(struct door *door, const struct rules *old, struct rules *out, int64_t *rev);
-int __wrap_rules_read(struct door *door, const struct rules *old, struct rules *out, int64_t *rev)
+int __wrap_rules_read(struct api_server *server, const struct rules *old, struct rules *out,
+                      int64_t *rev);
+int __wrap_rules_read(struct api_server *server, const struct rules *old, struct rules *out,
+                      int64_t *rev)
 {
-    (void)door, (void)old, (void)out;
+    (void)server, (void)old, (void)out;
     *rev = 1;
     return QE_EXIST;
 }
@@ -111,7 +113,7 @@ static void catch_up(void)
 
 static void on_now(struct rpc_call *call, const ProtobufCMessage *request)
 {
-    invariant(protobuf_c_message_check(request) && door_client(call)->uid == geteuid());
+    invariant(protobuf_c_message_check(request) && api_client(call)->uid == geteuid());
     answer(call, true);
 }
 
@@ -169,18 +171,18 @@ static const struct rpc_method methods[] = {
 
 /* ---- One connection ---- */
 
-static void settle(struct door *door, int client)
+static void settle(struct api_server *server, int client)
 {
     char answers[4096];
 
     do {
-        door_loop_wait(door->loop, true);
-        door_loop_handle(door->loop);
-        wire_attend(door->wire);
-        wire_flush(door->wire);
+        api_loop_wait(server->loop, true);
+        api_loop_handle(server->loop);
+        wire_attend(server->wire);
+        wire_flush(server->wire);
         while (recv(client, answers, sizeof answers, 0) > 0)
             ;
-    } while (wire_has_work(door->wire));
+    } while (wire_has_work(server->wire));
 }
 
 static bool is_seed(const uint8_t *data, size_t size)
@@ -196,31 +198,31 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct rpc_method *const tables[] = {methods, NULL};
     const struct fs_options opt = {.etcd = "", .etcd_metrics = "", .etcd_crl = "", .etcd_user = ""};
     const size_t piece = size ? data[0] + 1U : 1;
-    struct door door = {.opt = &opt};
+    struct api_server server = {.opt = &opt};
     int ends[2];
 
     log_set_level(LOG_LEVEL_ERROR);
     n_answers = 0;
-    invariant(!door_loop_open(&door.loop) && !who_open(&door, NULL) && !wire_make(&door, NULL) &&
-              !wire_add_methods(door.wire, tables));
+    invariant(!api_loop_open(&server.loop) && !who_open(&server, NULL) &&
+              !wire_make(&server, NULL) && !wire_add_methods(server.wire, tables));
     invariant(!socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends));
-    conn_accept(door.wire, ends[0], false, false);
+    conn_accept(server.wire, ends[0], false, false);
     for (size_t at = 1; at < size; at += piece) {
         (void)send(ends[1], data + at, size - at < piece ? size - at : piece, MSG_NOSIGNAL);
         catch_up();
-        settle(&door, ends[1]);
+        settle(&server, ends[1]);
     }
-    if (size % 2) /* the client leaves first, or the door closes first */
+    if (size % 2) /* the client leaves first, or the server closes first */
         shutdown(ends[1], SHUT_RDWR);
-    settle(&door, ends[1]);
-    wire_end_calls(door.wire);
+    settle(&server, ends[1]);
+    wire_end_calls(server.wire);
     catch_up();
-    wire_hang_up(door.wire);
+    wire_hang_up(server.wire);
     invariant(n_answers >= 2 || !is_seed(data, size)); /* the seeds reach the services */
-    invariant(!door.wire->n_waiting && !door.wire->unsent);
-    wire_destroy(door.wire);
-    who_close(door.who);
-    door_loop_close(door.loop);
+    invariant(!server.wire->n_waiting && !server.wire->unsent);
+    wire_destroy(server.wire);
+    who_close(server.who);
+    api_loop_close(server.loop);
     close(ends[1]);
     return 0;
 }

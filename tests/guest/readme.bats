@@ -3,10 +3,10 @@
 # shellcheck disable=SC2016 # inner shells expand these
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 
 setup_file() {
-    door_cluster_file 2 && allow_log '2 voters tolerate'
+    api_cluster_file 2 && allow_log '2 voters tolerate'
 }
 teardown_file() { cluster_file_end; }
 teardown() { leave_cluster_test; }

@@ -17,5 +17,5 @@ set_tests_properties(linear/planted linear/txn-planted PROPERTIES LABELS linear 
 qfs_slow_tests(linear/planted)
 if(TARGET quorumfs)
     qfs_bats_test(linear/one-member ${CMAKE_CURRENT_SOURCE_DIR}/one-member.bats linear 600)
-    qfs_bats_test(linear/both-doors ${CMAKE_CURRENT_SOURCE_DIR}/both-doors.bats linear 1200)
+    qfs_bats_test(linear/mount-and-api ${CMAKE_CURRENT_SOURCE_DIR}/mount-and-api.bats linear 1200)
 endif()

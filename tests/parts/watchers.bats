@@ -3,10 +3,10 @@
 # shellcheck disable=SC2154
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 load ../lib/commands
 
-setup_file() { door_cluster_file 1; }
+setup_file() { api_cluster_file 1; }
 teardown_file() { cluster_file_end; }
 
 setup() {

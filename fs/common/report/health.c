@@ -114,7 +114,7 @@ int health_text(struct replica *replica, const struct fs_options *opt, struct bu
     if (f.glance.live_bytes / QUOTA_NEARLY_PERCENT >= f.glance.quota / 100)
         buf_printf(out, "the quota is nearly used up: %s of %s\n",
                    size_text(f.glance.live_bytes, size), size_text(f.glance.quota, quota));
-    if (opts_has_door(opt) && !f.glance.keys)
+    if (opts_serves_etcd_api(opt) && !f.glance.keys)
         buf_printf(out, "etcd's clients are refused, since %s\n",
                    f.glance.level < STORE_KEYS_LEVEL
                        ? HEALTH_KEYS_NEED_LEVEL

@@ -14,7 +14,7 @@ void series_counter(struct buf *out, const char *name, const char *help, int64_t
 void series_histogram(struct buf *out, const char *name, const char *help,
                       const struct replica_hist *h);
 
-/* All series that a member has without a mount or a door. */
+/* All series that a member has without a mount or an API server. */
 void series_of_member(struct replica *replica, const struct fs_options *opt, struct buf *out);
 int64_t series_resident_bytes(void); /* of this process; 0: not known */
 

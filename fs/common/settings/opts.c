@@ -367,7 +367,7 @@ TEXT_SETTING(etcd_crl, set_path)
 TEXT_SETTING(etcd_cert, set_path)
 TEXT_SETTING(etcd_key, set_path)
 
-bool opts_has_door(const struct fs_options *o)
+bool opts_serves_etcd_api(const struct fs_options *o)
 {
     return o->etcd && *o->etcd && strcmp(o->etcd, "off") != 0;
 }

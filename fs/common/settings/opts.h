@@ -104,7 +104,7 @@ void opts_unsave(const struct fs_options *o, int64_t was);
 /* DIR belongs to `member`. QE_INVAL with a sentence: another id was asked for. */
 int opts_settle_id(struct fs_options *o, uint32_t member, struct buf *why);
 /* Whether this member serves etcd's API. */
-bool opts_has_door(const struct fs_options *o);
+bool opts_serves_etcd_api(const struct fs_options *o);
 /* Reads a short file as people save it: without a byte order mark, and with plain newlines. An error comes with a sentence. */
 int opts_read_text(const char *path, struct buf *text, struct buf *why);
 void opts_free(struct fs_options *o);

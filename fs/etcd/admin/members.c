@@ -18,11 +18,11 @@ static bool is_wildcard(const char *host)
 }
 
 /* The host by which the other members know this one, or else the machine's name. */
-static void own_host(struct door *door, char *out, size_t size)
+static void own_host(struct api_server *server, char *out, size_t size)
 {
     char *colon;
 
-    if (replica_member_address(door->replica, door->member, out, size))
+    if (replica_member_address(server->replica, server->member, out, size))
         *out = 0;
     colon = strrchr(out, ':');
     if (colon)
@@ -31,13 +31,14 @@ static void own_host(struct door *door, char *out, size_t size)
         snprintf(out, size, "localhost");
 }
 
-static int add_urls(struct door *door, const char *list, bool with_sockets, struct buf *urls)
+static int add_urls(struct api_server *server, const char *list, bool with_sockets,
+                    struct buf *urls)
 {
     char host[STORE_ADDRESS_MAX + 1];
     struct url url;
     int err = 0;
 
-    own_host(door, host, sizeof host);
+    own_host(server, host, sizeof host);
     while (!err && !url_next(&list, &url)) {
         const char *blank = urls->len ? " " : "";
 
@@ -50,19 +51,20 @@ static int add_urls(struct door *door, const char *list, bool with_sockets, stru
     return err;
 }
 
-int admin_advertise(struct door *door, struct buf *why)
+int admin_advertise(struct api_server *server, struct buf *why)
 {
-    const bool given = *door->opt->etcd_advertise;
+    const bool given = *server->opt->etcd_advertise;
     struct buf urls = {0};
-    int err = add_urls(door, given ? door->opt->etcd_advertise : door->opt->etcd, given, &urls);
+    int err =
+        add_urls(server, given ? server->opt->etcd_advertise : server->opt->etcd, given, &urls);
 
     /* A client that follows the list would be left without any address. */
     if (!err && urls.len == 0)
-        err = add_urls(door, door->opt->etcd, true, &urls);
+        err = add_urls(server, server->opt->etcd, true, &urls);
     if (!err)
-        err = replica_tell_urls(door->replica, buf_cstr(&urls));
+        err = replica_tell_urls(server->replica, buf_cstr(&urls));
     if (!err)
-        snprintf(door->urls, sizeof door->urls, "%s", buf_cstr(&urls));
+        snprintf(server->urls, sizeof server->urls, "%s", buf_cstr(&urls));
     if (err == QE_RANGE)
         buf_printf(why,
                    "the URLs for clients are longer than %d bytes: name fewer in etcd-advertise",
@@ -106,15 +108,15 @@ static void fill_entry(struct listed_member *entry, struct replica_member *from)
 
 /* A reader names itself alone, so that clients that follow the list stay with it. It is no learner,
  * since they would skip one. */
-static int list_members(struct door *door, struct replica_member **all, size_t *n)
+static int list_members(struct api_server *server, struct replica_member **all, size_t *n)
 {
-    if (!replica_is_reader(door->replica))
-        return replica_members(door->replica, all, n);
+    if (!replica_is_reader(server->replica))
+        return replica_members(server->replica, all, n);
     *all = malloc(sizeof **all);
     if (!*all)
         return QE_NOMEM;
-    **all = (struct replica_member){.id = door->member, .role = "reader"};
-    memcpy((*all)->urls, door->urls, sizeof door->urls);
+    **all = (struct replica_member){.id = server->member, .role = "reader"};
+    memcpy((*all)->urls, server->urls, sizeof server->urls);
     *n = 1;
     return 0;
 }
@@ -129,7 +131,7 @@ static void member_list_now(struct rpc_call *call, const ProtobufCMessage *reque
 
     (void)request;
     if (!err)
-        err = list_members(rpc_door(call), &all, &n);
+        err = list_members(rpc_server(call), &all, &n);
     if (!err) {
         entries = calloc(n + 1, sizeof *entries);
         response.members = calloc(n + 1, sizeof *response.members);
@@ -138,7 +140,7 @@ static void member_list_now(struct rpc_call *call, const ProtobufCMessage *reque
         fill_entry(&entries[i], &all[i]);
         response.members[response.n_members++] = &entries[i].member;
     }
-    admin_header(rpc_door(call), &header);
+    admin_header(rpc_server(call), &header);
     response.header = &header;
     if (entries && response.members)
         rpc_reply(call, &response.base);
@@ -165,7 +167,7 @@ static void leader_moved(struct rpc_call *call, const ProtobufCMessage *request,
     Etcdserverpb__ResponseHeader header;
 
     (void)request;
-    admin_header(rpc_door(call), &header);
+    admin_header(rpc_server(call), &header);
     response.header = &header;
     if (err == QE_NOENT || err == QE_INVAL || err == QE_BUSY)
         rpc_finish(call, RPC_FAILED_PRECONDITION, "etcdserver: bad leader transferee");
@@ -178,20 +180,20 @@ static void leader_moved(struct rpc_call *call, const ProtobufCMessage *request,
 static void move_leader(struct rpc_call *call, const ProtobufCMessage *request)
 {
     const uint64_t id = ((const Etcdserverpb__MoveLeaderRequest *)request)->targetid;
-    struct door *door = rpc_door(call);
+    struct api_server *server = rpc_server(call);
     struct replica_request *req;
 
-    if (!door_client(call)->privileged)
+    if (!api_client(call)->privileged)
         rpc_fail(call, QE_ACCES);
-    else if (replica_is_reader(door->replica))
+    else if (replica_is_reader(server->replica))
         rpc_finish(call, RPC_FAILED_PRECONDITION,
                    "quorumfs: this machine is a reader: do this on a member");
-    else if (door->read_only)
+    else if (server->read_only)
         rpc_finish(call, RPC_FAILED_PRECONDITION, "quorumfs: this member has the option ro");
     else if (!id || id > STORE_MEMBER_ID_MAX)
         leader_moved(call, request, QE_NOENT);
     else if ((req = task_ask(call, request, leader_moved)))
-        replica_change(door->replica, req, REPLICA_CHANGE_LEADER, (uint32_t)id, 0);
+        replica_change(server->replica, req, REPLICA_CHANGE_LEADER, (uint32_t)id, 0);
 }
 
 const struct rpc_method admin_member_methods[] = {

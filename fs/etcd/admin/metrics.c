@@ -1,4 +1,4 @@
-/* GET /metrics: the series of the member and of the door, and those of etcd that its usual alert
+/* GET /metrics: the series of the member and of the server, and those of etcd that its usual alert
  * rules and its dashboard ask for. */
 #include <inttypes.h>
 #include <string.h>
@@ -9,11 +9,11 @@
 #include "fs/common/report/series.h"
 #include "store/base/units.h"
 
-void door_series(struct door *door, struct buf *out)
+void api_series(struct api_server *server, struct buf *out)
 {
-    struct door_stats s;
+    struct api_stats s;
 
-    door_stats(door, &s);
+    api_stats(server, &s);
     series_gauge(out, "quorumfs_etcd_connections", "Connections of etcd clients.", s.connections);
     series_counter(out, "quorumfs_etcd_connections_total", "Connections that were accepted.",
                    s.connections_total);
@@ -33,7 +33,7 @@ void door_series(struct door *door, struct buf *out)
     series_counter(out, "quorumfs_etcd_sent_bytes_total", "Bytes to clients.", s.sent_bytes_total);
 }
 
-static void add_server(struct door *door, const struct replica_status *s, struct buf *out)
+static void add_server(struct api_server *server, const struct replica_status *s, struct buf *out)
 {
     series_head(out, "etcd_server_id", "gauge", "The id of this member, in hex.");
     buf_printf(out, "etcd_server_id{server_id=\"%" PRIx32 "\"} 1\n", s->member);
@@ -51,15 +51,16 @@ static void add_server(struct door *door, const struct replica_status *s, struct
     series_counter(out, "etcd_server_proposals_applied_total", "Index of the last applied entry.",
                    (int64_t)s->applied);
     series_counter(out, "etcd_server_proposals_failed_total",
-                   "Writes of clients that found no leader, or timed out.", door->n_failed_writes);
+                   "Writes of clients that found no leader, or timed out.",
+                   server->n_failed_writes);
 }
 
 /* The rules compare the size with the quota. So it is what the quota counts. */
-static void add_database(struct door *door, const struct replica_status *s, struct buf *out)
+static void add_database(struct api_server *server, const struct replica_status *s, struct buf *out)
 {
     struct store_glance glance;
 
-    replica_glance(door->replica, &glance);
+    replica_glance(server->replica, &glance);
     series_gauge(out, "etcd_server_quota_backend_bytes", "The quota.", glance.quota);
     series_gauge(out, "etcd_mvcc_db_total_size_in_bytes", "Bytes that count against the quota.",
                  glance.live_bytes);
@@ -71,11 +72,11 @@ static void add_database(struct door *door, const struct replica_status *s, stru
                      "Checkpoints of the database.", &s->checkpoint_time);
 }
 
-static void add_traffic(struct door *door, struct buf *out)
+static void add_traffic(struct api_server *server, struct buf *out)
 {
-    struct door_stats s;
+    struct api_stats s;
 
-    door_stats(door, &s);
+    api_stats(server, &s);
     series_counter(out, "etcd_network_client_grpc_received_bytes_total", "Bytes from clients.",
                    s.received_bytes_total);
     series_counter(out, "etcd_network_client_grpc_sent_bytes_total", "Bytes to clients.",
@@ -116,24 +117,24 @@ static void add_member_label(struct buf *text, uint32_t member)
 
 static void metrics(struct rpc_call *call, const ProtobufCMessage *request)
 {
-    struct door *door = rpc_door(call);
+    struct api_server *server = rpc_server(call);
     struct replica_status status;
     struct buf text = {0};
 
     (void)request;
-    replica_status(door->replica, &status);
-    series_of_member(door->replica, door->opt, &text);
-    if (door->add_series)
-        door->add_series(door->series_data, &text);
-    if (door->keyspace) {
-        door_series(door, &text);
-        add_server(door, &status, &text);
-        add_database(door, &status, &text);
-        wire_series(door->wire, &text);
-        add_traffic(door, &text);
+    replica_status(server->replica, &status);
+    series_of_member(server->replica, server->opt, &text);
+    if (server->add_series)
+        server->add_series(server->series_data, &text);
+    if (server->keyspace) {
+        api_series(server, &text);
+        add_server(server, &status, &text);
+        add_database(server, &status, &text);
+        wire_series(server->wire, &text);
+        add_traffic(server, &text);
     }
     add_process(&text);
-    if (door->opt->metrics && *door->opt->metrics)
+    if (server->opt->metrics && *server->opt->metrics)
         add_member_label(&text, status.member);
     rpc_reply_page(call, 200, buf_cstr(&text));
     buf_fini(&text);

@@ -19,7 +19,7 @@ static const char *illness(struct rpc_call *call, int err)
 {
     struct replica_status member;
 
-    replica_status(rpc_door(call)->replica, &member);
+    replica_status(rpc_server(call)->replica, &member);
     if (member.damaged)
         return "ALARM CORRUPT";
     if (err && member.stalled)
@@ -33,7 +33,7 @@ static void health_now(struct rpc_call *call, const ProtobufCMessage *request, i
     char text[192];
 
     (void)request;
-    if (!reason && admin_lacks_space(rpc_door(call)) && !rpc_query_has(call, "exclude=NOSPACE"))
+    if (!reason && admin_lacks_space(rpc_server(call)) && !rpc_query_has(call, "exclude=NOSPACE"))
         reason = "ALARM NOSPACE";
     snprintf(text, sizeof text, "{\"health\":\"%s\",\"reason\":\"%s\"}", reason ? "false" : "true",
              reason ? reason : "");
@@ -55,8 +55,8 @@ static void probe(struct rpc_call *call, task_call_cb answered)
 {
     struct replica_status member;
 
-    replica_status(rpc_door(call)->replica, &member);
-    if (member.stalled || rpc_door(call)->is_shut || door_is_leaderless(rpc_door(call)))
+    replica_status(rpc_server(call)->replica, &member);
+    if (member.stalled || rpc_server(call)->is_shut || api_is_leaderless(rpc_server(call)))
         answered(call, NULL, QE_TIMEDOUT);
     else
         task_ask_newest(call, NULL, answered);
@@ -89,7 +89,7 @@ static void ready_voter(struct rpc_call *call, const ProtobufCMessage *request)
 {
     struct replica_status member;
 
-    replica_status(rpc_door(call)->replica, &member);
+    replica_status(rpc_server(call)->replica, &member);
     if (!strcmp(member.role, "standby") || !strcmp(member.role, "reader"))
         rpc_reply_page(call, 503, "this machine does not vote\n");
     else

@@ -11,8 +11,8 @@
 enum { PIECE_SIZE = 512 << 10 };
 
 struct snapshot {
-    struct door_job job;
-    struct door *door;
+    struct api_job job;
+    struct api_server *server;
     struct rpc_call *call;
     bool working; /* the job runs, and has all that follows */
     atomic_bool canceled;
@@ -32,8 +32,8 @@ static void snapshot_end(struct snapshot *s, int err)
         rpc_finish(s->call, RPC_OK, NULL);
     if (s->fd >= 0)
         close(s->fd);
-    replica_passing(s->door->replica, -s->copy.bytes);
-    s->door->n_snapshots--;
+    replica_passing(s->server->replica, -s->copy.bytes);
+    s->server->n_snapshots--;
     EVP_MD_CTX_free(s->digest);
     free(s);
 }
@@ -43,9 +43,9 @@ static bool go_on(void *data)
     return !atomic_load(&((struct snapshot *)data)->canceled);
 }
 
-static void read_piece(struct door_job *job, struct store_reader *reader)
+static void read_piece(struct api_job *job, struct store_reader *reader)
 {
-    struct snapshot *s = DOOR_OWNER(job, struct snapshot, job);
+    struct snapshot *s = API_OWNER(job, struct snapshot, job);
     const int64_t left = s->copy.bytes - s->sent;
     const ssize_t n =
         pread(s->fd, s->piece, left < PIECE_SIZE ? (size_t)left : PIECE_SIZE, s->sent);
@@ -56,13 +56,13 @@ static void read_piece(struct door_job *job, struct store_reader *reader)
     s->piece_len = (size_t)n;
 }
 
-static void make_copy(struct door_job *job, struct store_reader *reader)
+static void make_copy(struct api_job *job, struct store_reader *reader)
 {
-    struct snapshot *s = DOOR_OWNER(job, struct snapshot, job);
+    struct snapshot *s = API_OWNER(job, struct snapshot, job);
 
-    s->err = go_on(s) ? replica_passing_file(s->door->replica, &s->fd) : QE_INTR;
+    s->err = go_on(s) ? replica_passing_file(s->server->replica, &s->fd) : QE_INTR;
     if (!s->err)
-        s->err = replica_export(s->door->replica, s->fd, go_on, s, &s->copy);
+        s->err = replica_export(s->server->replica, s->fd, go_on, s, &s->copy);
     if (!s->err)
         read_piece(job, reader);
 }
@@ -72,7 +72,7 @@ static void send_piece(struct snapshot *s, size_t len)
     Etcdserverpb__SnapshotResponse response = ETCDSERVERPB__SNAPSHOT_RESPONSE__INIT;
     Etcdserverpb__ResponseHeader header;
 
-    door_header(s->door, s->copy.rev, &header);
+    api_header(s->server, s->copy.rev, &header);
     response.header = &header;
     response.remaining_bytes = (uint64_t)(s->copy.bytes - s->sent);
     response.blob = (ProtobufCBinaryData){len, s->piece};
@@ -80,9 +80,9 @@ static void send_piece(struct snapshot *s, size_t len)
     rpc_send(s->call, &response.base);
 }
 
-static void piece_is_read(struct door_job *job)
+static void piece_is_read(struct api_job *job)
 {
-    struct snapshot *s = DOOR_OWNER(job, struct snapshot, job);
+    struct snapshot *s = API_OWNER(job, struct snapshot, job);
     unsigned len;
 
     s->working = false;
@@ -110,7 +110,7 @@ static void snapshot_drained(struct rpc_call *call)
         return;
     s->working = true;
     s->job.run = read_piece;
-    door_work(s->door, &s->job);
+    api_work(s->server, &s->job);
 }
 
 static void snapshot_canceled(struct rpc_call *call)
@@ -125,19 +125,19 @@ static void snapshot_canceled(struct rpc_call *call)
 
 static void snapshot_now(struct rpc_call *call, const ProtobufCMessage *request, int err)
 {
-    struct door *door = rpc_door(call);
+    struct api_server *server = rpc_server(call);
     struct snapshot *s = NULL;
 
     (void)request;
-    if (!err && !rpc_is_canceled(call) && door->n_snapshots < STORE_EXPORTS_MAX)
+    if (!err && !rpc_is_canceled(call) && server->n_snapshots < STORE_EXPORTS_MAX)
         s = calloc(1, sizeof *s);
     if (!s) {
         rpc_fail(call, err ? err : QE_BUSY);
         return;
     }
-    door->n_snapshots++;
-    s->job = (struct door_job){.run = make_copy, .done = piece_is_read};
-    s->door = door;
+    server->n_snapshots++;
+    s->job = (struct api_job){.run = make_copy, .done = piece_is_read};
+    s->server = server;
     s->call = call;
     s->fd = -1;
     s->digest = EVP_MD_CTX_new();
@@ -147,15 +147,15 @@ static void snapshot_now(struct rpc_call *call, const ProtobufCMessage *request,
     }
     s->working = true;
     rpc_set_data(call, s);
-    workers_add(door->snapshots, &s->job);
+    workers_add(server->snapshots, &s->job);
 }
 
 /* A cluster without a leader needs a backup most. It gets what this member has, as from etcd. */
 static void snapshot(struct rpc_call *call, const ProtobufCMessage *request)
 {
-    if (!door_client(call)->privileged)
+    if (!api_client(call)->privileged)
         rpc_fail(call, QE_ACCES);
-    else if (door_is_leaderless(rpc_door(call)))
+    else if (api_is_leaderless(rpc_server(call)))
         snapshot_now(call, request, 0);
     else
         task_ask_newest(call, request, snapshot_now);

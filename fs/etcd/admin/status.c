@@ -5,42 +5,42 @@
 
 enum { QUOTA_SLACK_MAX = 64 << 10 };
 
-void admin_header(struct door *door, Etcdserverpb__ResponseHeader *out)
+void admin_header(struct api_server *server, Etcdserverpb__ResponseHeader *out)
 {
     struct store_glance glance;
 
-    replica_glance(door->replica, &glance);
-    door_header(door, glance.rev, out);
+    replica_glance(server->replica, &glance);
+    api_header(server, glance.rev, out);
 }
 
 /* A put that does not fit is refused, so the quota is seldom reached to the byte. */
-bool admin_lacks_space(struct door *door)
+bool admin_lacks_space(struct api_server *server)
 {
     struct store_glance glance;
     int64_t slack;
 
-    replica_glance(door->replica, &glance);
+    replica_glance(server->replica, &glance);
     slack = glance.quota / 100 < QUOTA_SLACK_MAX ? glance.quota / 100 : QUOTA_SLACK_MAX;
-    if (door_loop_now(door->loop) < door->no_space.until_ns &&
-        glance.quota - glance.live_bytes <= door->no_space.room)
+    if (api_loop_now(server->loop) < server->no_space.until_ns &&
+        glance.quota - glance.live_bytes <= server->no_space.room)
         return true;
     return glance.live_bytes + slack >= glance.quota ||
-           replica_writable(door->replica) == QE_DISKFULL;
+           replica_writable(server->replica) == QE_DISKFULL;
 }
 
 static void status(struct rpc_call *call, const ProtobufCMessage *request)
 {
     Etcdserverpb__StatusResponse response = ETCDSERVERPB__STATUS_RESPONSE__INIT;
-    struct door *door = rpc_door(call);
+    struct api_server *server = rpc_server(call);
     Etcdserverpb__ResponseHeader header;
     struct replica_status member;
     struct store_glance glance;
     char *errors[2];
 
     (void)request;
-    replica_status(door->replica, &member);
-    replica_glance(door->replica, &glance);
-    door_header(door, glance.rev, &header);
+    replica_status(server->replica, &member);
+    replica_glance(server->replica, &glance);
+    api_header(server, glance.rev, &header);
     response.header = &header;
     response.version = response.storageversion = ADMIN_ETCD_VERSION;
     response.dbsize = response.dbsizeinuse = glance.live_bytes; /* what the quota counts */
@@ -55,19 +55,19 @@ static void status(struct rpc_call *call, const ProtobufCMessage *request)
         errors[response.n_errors++] = "etcdserver: no leader";
     if (*member.alarm)
         errors[response.n_errors++] = member.alarm;
-    else if (admin_lacks_space(door))
+    else if (admin_lacks_space(server))
         errors[response.n_errors++] = "the quota or the leader's disk is full";
     rpc_reply(call, &response.base);
 }
 
 /* An alarm lasts as long as its cause. Disarming only forgets that a put was refused.
  * True: that has ended the alarm. */
-static bool disarm(struct door *door)
+static bool disarm(struct api_server *server)
 {
-    const bool was_raised = admin_lacks_space(door);
+    const bool was_raised = admin_lacks_space(server);
 
-    door->no_space.until_ns = 0;
-    return was_raised && !admin_lacks_space(door);
+    server->no_space.until_ns = 0;
+    return was_raised && !admin_lacks_space(server);
 }
 
 /* The answer has the alarms that are raised, or those that the call has ended. */
@@ -77,7 +77,7 @@ static void alarms(struct rpc_call *call, const ProtobufCMessage *message)
     Etcdserverpb__AlarmResponse response = ETCDSERVERPB__ALARM_RESPONSE__INIT;
     const bool get = request->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET;
     Etcdserverpb__AlarmMember raised[2], *list[2] = {&raised[0], &raised[1]};
-    struct door *door = rpc_door(call);
+    struct api_server *server = rpc_server(call);
     Etcdserverpb__ResponseHeader header;
     struct replica_status member;
     bool no_space = false;
@@ -87,21 +87,21 @@ static void alarms(struct rpc_call *call, const ProtobufCMessage *message)
                    "quorumfs: an alarm cannot be raised by hand: it lasts as long as its cause");
         return;
     }
-    replica_status(door->replica, &member);
+    replica_status(server->replica, &member);
     if (get)
-        no_space = admin_lacks_space(door);
-    else if (request->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE && door_client(call)->privileged)
-        no_space = disarm(door);
+        no_space = admin_lacks_space(server);
+    else if (request->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE && api_client(call)->privileged)
+        no_space = disarm(server);
     for (Etcdserverpb__AlarmType type = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
          type <= ETCDSERVERPB__ALARM_TYPE__CORRUPT; type++) {
         if ((request->alarm && request->alarm != type) ||
             !(type == ETCDSERVERPB__ALARM_TYPE__NOSPACE ? no_space : get && member.damaged))
             continue;
         etcdserverpb__alarm_member__init(&raised[response.n_alarms]);
-        raised[response.n_alarms].memberid = door->member;
+        raised[response.n_alarms].memberid = server->member;
         raised[response.n_alarms++].alarm = type;
     }
-    admin_header(door, &header);
+    admin_header(server, &header);
     response.header = &header;
     response.alarms = list;
     rpc_reply(call, &response.base);
@@ -114,7 +114,7 @@ static void defragment(struct rpc_call *call, const ProtobufCMessage *request)
     Etcdserverpb__ResponseHeader header;
 
     (void)request;
-    admin_header(rpc_door(call), &header);
+    admin_header(rpc_server(call), &header);
     response.header = &header;
     rpc_reply(call, &response.base);
 }
@@ -125,10 +125,10 @@ static void hash(struct rpc_call *call, const ProtobufCMessage *request)
     Etcdserverpb__ResponseHeader header;
     uint64_t of_tree = 0;
     int64_t rev = 0;
-    const int err = store_shown_hash(rpc_door(call)->reader, &rev, &of_tree);
+    const int err = store_shown_hash(rpc_server(call)->reader, &rev, &of_tree);
 
     (void)request;
-    door_header(rpc_door(call), rev, &header);
+    api_header(rpc_server(call), rev, &header);
     response.header = &header;
     response.hash = (uint32_t)(of_tree ^ of_tree >> 32);
     if (err)

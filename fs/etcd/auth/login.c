@@ -25,7 +25,7 @@ struct known_passwords {
 };
 
 struct attempt {
-    struct door_job job;
+    struct api_job job;
     struct rpc_call *call;
     const Etcdserverpb__AuthenticateRequest *request;
     char hash[USERS_HASH_MAX + 1];
@@ -60,10 +60,10 @@ static bool is_right(const struct attempt *attempt)
     return hash && strlen(hash) == len && !CRYPTO_memcmp(hash, attempt->hash, len);
 }
 
-static void attempt_run(struct door_job *job, struct store_reader *reader)
+static void attempt_run(struct api_job *job, struct store_reader *reader)
 {
-    struct attempt *attempt = DOOR_OWNER(job, struct attempt, job);
-    struct who *who = rpc_door(attempt->call)->who;
+    struct attempt *attempt = API_OWNER(job, struct attempt, job);
+    struct who *who = rpc_server(attempt->call)->who;
     uint8_t mac[SHA256_DIGEST_LENGTH], *known = NULL;
 
     (void)reader;
@@ -79,12 +79,12 @@ static void attempt_run(struct door_job *job, struct store_reader *reader)
 static void reply_token(struct rpc_call *call, const struct user *user)
 {
     Etcdserverpb__AuthenticateResponse response = ETCDSERVERPB__AUTHENTICATE_RESPONSE__INIT;
-    struct door *door = rpc_door(call);
+    struct api_server *server = rpc_server(call);
     Etcdserverpb__ResponseHeader header;
     struct buf token = {0};
-    const int err = token_make(door, user, &token);
+    const int err = token_make(server, user, &token);
 
-    show_header(door, &header);
+    show_header(server, &header);
     response.header = &header;
     response.token = (char *)token.data;
     if (err)
@@ -94,23 +94,23 @@ static void reply_token(struct rpc_call *call, const struct user *user)
     buf_fini(&token);
 }
 
-static void attempt_done(struct door_job *job)
+static void attempt_done(struct api_job *job)
 {
-    struct attempt *attempt = DOOR_OWNER(job, struct attempt, job);
+    struct attempt *attempt = API_OWNER(job, struct attempt, job);
     struct rpc_call *call = attempt->call;
-    struct door *door = rpc_door(call);
+    struct api_server *server = rpc_server(call);
     const struct user *user;
 
-    if (--door->who->n_authenticating == 0)
-        door->who->login_round++;
-    who_look(door);
-    user = users_find(&door->who->rules.users, attempt->request->name);
+    if (--server->who->n_authenticating == 0)
+        server->who->login_round++;
+    who_look(server);
+    user = users_find(&server->who->rules.users, attempt->request->name);
     if (attempt->matches && user && !strcmp(user->hash, attempt->hash)) {
         reply_token(call, user);
     } else {
         if (!rpc_is_canceled(call))
-            door_complain(door, "refused %s: wrong name or password for \"%.128s\"", rpc_from(call),
-                          attempt->request->name);
+            api_complain(server, "refused %s: wrong name or password for \"%.128s\"",
+                         rpc_from(call), attempt->request->name);
         rpc_fail(call, AUTH_FAILED);
     }
     free(attempt);
@@ -148,27 +148,28 @@ static void authenticate_now(struct rpc_call *call, const ProtobufCMessage *mess
 {
     const Etcdserverpb__AuthenticateRequest *request =
         (const Etcdserverpb__AuthenticateRequest *)message;
-    struct door *door = rpc_door(call);
+    struct api_server *server = rpc_server(call);
     struct attempt *attempt = NULL;
     const struct user *user;
 
-    who_look(door);
-    user = users_find(&door->who->rules.users, request->name);
+    who_look(server);
+    user = users_find(&server->who->rules.users, request->name);
     if (!err)
-        err = door->who->rules_err ? door->who->rules_err : check_enabled(&door->who->rules, user);
-    if (!err && !rpc_is_canceled(call) && may_wait(door->who, rpc_caller(call)))
+        err = server->who->rules_err ? server->who->rules_err
+                                     : check_enabled(&server->who->rules, user);
+    if (!err && !rpc_is_canceled(call) && may_wait(server->who, rpc_caller(call)))
         attempt = calloc(1, sizeof *attempt);
     if (!attempt) {
         rpc_fail(call, err ? err : QE_BUSY);
         return;
     }
-    attempt->job = (struct door_job){.run = attempt_run, .done = attempt_done};
+    attempt->job = (struct api_job){.run = attempt_run, .done = attempt_done};
     attempt->call = call;
     attempt->request = request;
     attempt->is_of_user = user && *user->hash;
-    strcpy(attempt->hash, hash_to_try(&door->who->rules.users, user));
-    door->who->n_authenticating++;
-    workers_add(door->passwords, &attempt->job);
+    strcpy(attempt->hash, hash_to_try(&server->who->rules.users, user));
+    server->who->n_authenticating++;
+    workers_add(server->passwords, &attempt->job);
 }
 
 static void authenticate(struct rpc_call *call, const ProtobufCMessage *request)

@@ -94,9 +94,9 @@ int logins_reply(struct rpc_call *call, const struct rules *rules)
     if (!err) {
         add_users(&l, rules);
         add_roles(&l, &rules->roles);
-        show_header(rpc_door(call), &header);
+        show_header(rpc_server(call), &header);
         l.response.header = &header;
-        l.response.sees_all_keys = door_client(call)->uid == 0;
+        l.response.sees_all_keys = api_client(call)->uid == 0;
         for (size_t i = 0; i < RULES_N; i++)
             if (rules->files[i].attr.ino && rules->files[i].unfit)
                 l.response.unfit = lend(rules->files[i].unfit);

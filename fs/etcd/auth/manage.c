@@ -25,8 +25,8 @@ struct auth_change {
     const char *password;
     char hash[USERS_HASH_MAX + 1];
     int tries;
-    struct door_job job;
-    struct door_mail turn;
+    struct api_job job;
+    struct api_mail turn;
     struct auth_change *prev, *next;
 };
 
@@ -38,7 +38,7 @@ static void reply(struct rpc_call *call)
     Etcdserverpb__AuthEnableResponse response = ETCDSERVERPB__AUTH_ENABLE_RESPONSE__INIT;
     Etcdserverpb__ResponseHeader header;
 
-    show_header(rpc_door(call), &header);
+    show_header(rpc_server(call), &header);
     response.base.descriptor = rpc_response_type(call);
     response.header = &header;
     rpc_reply(call, &response.base);
@@ -46,16 +46,16 @@ static void reply(struct rpc_call *call)
 
 static void finish(struct auth_change *c, int err)
 {
-    struct door *door = rpc_door(c->call);
+    struct api_server *server = rpc_server(c->call);
 
-    DL_DELETE(door->who->changes, c);
+    DL_DELETE(server->who->changes, c);
     if (err)
         rpc_fail(c->call, err);
     else
         reply(c->call);
     free(c);
-    if (door->who->changes)
-        door_loop_post(door->loop, &door->who->changes->turn);
+    if (server->who->changes)
+        api_loop_post(server->loop, &server->who->changes->turn);
 }
 
 static void try_newest(struct rpc_call *call, const ProtobufCMessage *request, int err);
@@ -87,10 +87,10 @@ struct command {
 
 /* A new file belongs to the owner of the root, whom all members trust. QE_AGAIN: this member has no
  * inode number at the moment. */
-static int add_file(struct door *door, const struct edit *edit, enum rules_name file,
+static int add_file(struct api_server *server, const struct edit *edit, enum rules_name file,
                     struct command *out)
 {
-    const struct rules *rules = &door->who->rules;
+    const struct rules *rules = &server->who->rules;
     const struct store_attr *attr = &rules->files[file].attr;
     const struct store_bytes name = {rules_names[file], strlen(rules_names[file])};
     struct store_op *op = &out->ops[out->n_ops];
@@ -116,21 +116,21 @@ static int add_file(struct door *door, const struct edit *edit, enum rules_name 
     op->mode = 0600;
     op->uid = rules->root.uid;
     op->gid = rules->root.gid;
-    op->new_ino = replica_new_ino(door->replica, STORE_FILE);
+    op->new_ino = replica_new_ino(server->replica, STORE_FILE);
     return op->new_ino ? 0 : QE_AGAIN;
 }
 
 /* 0: the call is finished, or waits for the member. */
 static int submit(struct auth_change *c, const struct edit *edit)
 {
-    struct door *door = rpc_door(c->call);
-    struct store_command cmd = door_command(c->call);
+    struct api_server *server = rpc_server(c->call);
+    struct store_command cmd = api_command(c->call);
     struct command command = {0};
     struct replica_request *req;
-    int err = door_may_write(door);
+    int err = api_may_write(server);
 
     for (enum rules_name file = 0; !err && file < RULES_N; file++)
-        err = add_file(door, edit, file, &command);
+        err = add_file(server, edit, file, &command);
     if (err && err != QE_AGAIN)
         return err;
     if (!command.n_ops) {
@@ -145,23 +145,23 @@ static int submit(struct auth_change *c, const struct edit *edit)
     cmd.conditions = command.conditions;
     cmd.n_conditions = RULES_N;
     if (err)
-        replica_await_ino(door->replica, req);
+        replica_await_ino(server->replica, req);
     else
-        replica_submit(door->replica, req, &cmd);
+        replica_submit(server->replica, req, &cmd);
     return 0;
 }
 
 static int may_change(struct rpc_call *call)
 {
-    struct door *door = rpc_door(call);
-    const struct identity *client = DOOR_OWNER(door_client(call), const struct identity, is);
+    struct api_server *server = rpc_server(call);
+    const struct identity *client = API_OWNER(api_client(call), const struct identity, is);
 
-    who_look(door);
+    who_look(server);
     if (rpc_is_canceled(call))
         return QE_INTR;
-    if (door->who->rules_err)
-        return door->who->rules_err;
-    return client->is.privileged ? who_still_counts(door, client) : QE_ACCES;
+    if (server->who->rules_err)
+        return server->who->rules_err;
+    return client->is.privileged ? who_still_counts(server, client) : QE_ACCES;
 }
 
 static void try_newest(struct rpc_call *call, const ProtobufCMessage *request, int err)
@@ -172,7 +172,7 @@ static void try_newest(struct rpc_call *call, const ProtobufCMessage *request, i
     if (!err)
         err = may_change(call);
     if (!err)
-        err = edit_make(&rpc_door(call)->who->rules, request, &edit);
+        err = edit_make(&rpc_server(call)->who->rules, request, &edit);
     if (!err)
         err = submit(c, &edit);
     edit_fini(&edit);
@@ -180,30 +180,30 @@ static void try_newest(struct rpc_call *call, const ProtobufCMessage *request, i
         finish(c, err);
 }
 
-static void take_turn(struct door_mail *mail)
+static void take_turn(struct api_mail *mail)
 {
-    struct auth_change *c = DOOR_OWNER(mail, struct auth_change, turn);
+    struct auth_change *c = API_OWNER(mail, struct auth_change, turn);
 
     begin_again(c->call, c->request, rpc_is_canceled(c->call) ? QE_INTR : 0);
 }
 
 static void queue(struct auth_change *c)
 {
-    struct door *door = rpc_door(c->call);
+    struct api_server *server = rpc_server(c->call);
 
     c->turn.run = take_turn;
-    DL_APPEND(door->who->changes, c);
-    if (door->who->changes == c)
-        door_loop_post(door->loop, &c->turn);
+    DL_APPEND(server->who->changes, c);
+    if (server->who->changes == c)
+        api_loop_post(server->loop, &c->turn);
 }
 
 /* ---- Passwords ---- */
 
 static const char unknowable[] = "?"; /* its address stands for a random password */
 
-static void hash_password(struct door_job *job, struct store_reader *reader)
+static void hash_password(struct api_job *job, struct store_reader *reader)
 {
-    struct auth_change *c = DOOR_OWNER(job, struct auth_change, job);
+    struct auth_change *c = API_OWNER(job, struct auth_change, job);
     char salt[CRYPT_GENSALT_OUTPUT_SIZE], random[CRYPT_GENSALT_OUTPUT_SIZE];
     const char *password = c->password;
     struct crypt_data memory = {0};
@@ -219,9 +219,9 @@ static void hash_password(struct door_job *job, struct store_reader *reader)
         strcpy(c->hash, hash);
 }
 
-static void queue_with_hash(struct door_job *job)
+static void queue_with_hash(struct api_job *job)
 {
-    struct auth_change *c = DOOR_OWNER(job, struct auth_change, job);
+    struct auth_change *c = API_OWNER(job, struct auth_change, job);
 
     if (users_is_hash(c->hash)) {
         queue(c);
@@ -263,7 +263,7 @@ static void begin(struct rpc_call *call, const ProtobufCMessage *request, const 
         take_hash(c, encoded_hash);
         queue_with_hash(&c->job);
     } else {
-        workers_add(rpc_door(call)->passwords, &c->job);
+        workers_add(rpc_server(call)->passwords, &c->job);
     }
 }
 

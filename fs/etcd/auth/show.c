@@ -5,12 +5,12 @@
 #include "fs/etcd/task.h"
 #include "fs/etcd/auth/auth.h"
 
-void show_header(struct door *door, Etcdserverpb__ResponseHeader *out)
+void show_header(struct api_server *server, Etcdserverpb__ResponseHeader *out)
 {
     struct store_glance glance;
 
-    replica_glance(door->replica, &glance);
-    door_header(door, glance.rev, out);
+    replica_glance(server->replica, &glance);
+    api_header(server, glance.rev, out);
 }
 
 struct shown_names {
@@ -39,7 +39,7 @@ static int reply_names(struct rpc_call *call, struct shown_names *names)
     invariant(rpc_response_type(call)->sizeof_message == sizeof response);
     if (names->n)
         qsort(names->all, names->n, sizeof *names->all, by_text);
-    show_header(rpc_door(call), &header);
+    show_header(rpc_server(call), &header);
     response.base.descriptor = rpc_response_type(call);
     response.header = &header;
     response.roles = names->all;
@@ -54,7 +54,7 @@ static int reply_names(struct rpc_call *call, struct shown_names *names)
 
 static int user_get(struct rpc_call *call, const struct rules *rules, const char *name)
 {
-    const struct door_client *client = door_client(call);
+    const struct api_client *client = api_client(call);
     const struct user *user = users_find(&rules->users, name);
     struct shown_names names = {0};
 
@@ -82,7 +82,7 @@ static int prepare_move(struct rpc_call *call, const struct rules *rules)
     struct store_glance glance;
     struct shown_names names = {0};
 
-    replica_glance(rpc_door(call)->replica, &glance);
+    replica_glance(rpc_server(call)->replica, &glance);
     if (glance.level < STORE_KEYS_2_LEVEL)
         return AUTH_NO_MOVE;
     for (size_t i = 0; i < rules->users.n; i++)
@@ -128,7 +128,7 @@ static int reply_grants(struct rpc_call *call, const struct grant *grants, size_
         show_permission(&grants[i], &all[i]);
         list[response.n_perm++] = &all[i];
     }
-    show_header(rpc_door(call), &header);
+    show_header(rpc_server(call), &header);
     response.header = &header;
     response.perm = list;
     if (!err)
@@ -141,7 +141,7 @@ static int reply_grants(struct rpc_call *call, const struct grant *grants, size_
 static int role_get(struct rpc_call *call, const struct rules *rules, const char *name)
 {
     static const struct grant everything = {.may = ROLE_READ | ROLE_WRITE, .range.end = {"", 1}};
-    const struct door_client *client = door_client(call);
+    const struct api_client *client = api_client(call);
     const struct user *user = client->name ? users_find(&rules->users, client->name) : NULL;
     size_t n;
     const struct grant *grants = roles_find(&rules->roles, name, &n);
@@ -169,7 +169,7 @@ static int status(struct rpc_call *call, const struct rules *rules)
     Etcdserverpb__AuthStatusResponse response = ETCDSERVERPB__AUTH_STATUS_RESPONSE__INIT;
     Etcdserverpb__ResponseHeader header;
 
-    show_header(rpc_door(call), &header);
+    show_header(rpc_server(call), &header);
     response.header = &header;
     response.enabled = rules->enabled;
     response.authrevision = show_revision(rules);
@@ -180,7 +180,7 @@ static int status(struct rpc_call *call, const struct rules *rules)
 static int show_now(struct rpc_call *call, const ProtobufCMessage *request)
 {
     const ProtobufCMessageDescriptor *type = request->descriptor;
-    const struct rules *rules = &rpc_door(call)->who->rules;
+    const struct rules *rules = &rpc_server(call)->who->rules;
 
     if (type == &etcdserverpb__auth_status_request__descriptor)
         return status(call, rules);
@@ -188,7 +188,7 @@ static int show_now(struct rpc_call *call, const ProtobufCMessage *request)
         return user_get(call, rules, ((const Etcdserverpb__AuthUserGetRequest *)request)->name);
     if (type == &etcdserverpb__auth_role_get_request__descriptor)
         return role_get(call, rules, ((const Etcdserverpb__AuthRoleGetRequest *)request)->role);
-    if (!door_client(call)->privileged)
+    if (!api_client(call)->privileged)
         return QE_ACCES;
     if (type == &etcdserverpb__prepare_request__descriptor)
         return prepare_move(call, rules);
@@ -200,9 +200,9 @@ static int show_now(struct rpc_call *call, const ProtobufCMessage *request)
 
 static void show_newest(struct rpc_call *call, const ProtobufCMessage *request, int err)
 {
-    who_look(rpc_door(call));
+    who_look(rpc_server(call));
     if (!err)
-        err = rpc_door(call)->who->rules_err;
+        err = rpc_server(call)->who->rules_err;
     if (!err)
         err = show_now(call, request);
     if (err)

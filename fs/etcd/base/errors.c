@@ -2,7 +2,7 @@
  * there. Our own begin with "quorumfs: ". */
 #include "fs/etcd/base/errors.h"
 
-#include "fs/etcd/base/door_parts.h"
+#include "fs/etcd/base/server_internal.h"
 #include "store/keys.h"
 
 #define ETCD "etcdserver: "
@@ -87,25 +87,25 @@ static const struct {
                                    "one of them is no text: fix that on a mount"}},
 };
 
-static struct rpc_error why_off(struct door *door)
+static struct rpc_error why_off(struct api_server *server)
 {
     struct store_glance glance;
 
-    replica_glance(door->replica, &glance);
+    replica_glance(server->replica, &glance);
     if (glance.level < STORE_KEYS_LEVEL)
         return (struct rpc_error){RPC_FAILED_PRECONDITION,
                                   OWN "etcd's API needs level 4 of the cluster: upgrade all "
                                       "members, then run quorumfs config set level 4"};
-    if (door->turns_keys_on || glance.keys) /* it works in a moment, or with a quorum */
+    if (server->turns_keys_on || glance.keys) /* it works in a moment, or with a quorum */
         return (struct rpc_error){RPC_UNAVAILABLE, ETCD "no leader"};
     return (struct rpc_error){RPC_FAILED_PRECONDITION,
                               OWN "etcd's keys are off: run quorumfs config set etcd-keys on"};
 }
 
-struct rpc_error rpc_error_of(struct door *door, int err)
+struct rpc_error rpc_error_of(struct api_server *server, int err)
 {
     if (err == KEYS_OFF || err == QE_NOTSUP)
-        return why_off(door);
+        return why_off(server);
     for (size_t i = 0; i < sizeof errors / sizeof *errors; i++)
         if (errors[i].err == err)
             return errors[i].error;

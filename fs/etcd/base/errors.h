@@ -53,6 +53,6 @@ struct rpc_error {
     const char *text;
 };
 /* A code of err.h has the meaning that it has for STORE_OP_KV. rpc_fail ends a call with this. */
-struct rpc_error rpc_error_of(struct door *door, int err);
+struct rpc_error rpc_error_of(struct api_server *server, int err);
 
 #endif

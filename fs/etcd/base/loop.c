@@ -14,15 +14,15 @@
 
 enum { EVENTS_MAX = 128, PATIENCE_MS = 1 };
 
-struct door_loop {
+struct api_loop {
     int epoll;
-    struct door_socket bell;        /* an eventfd; it is edge-triggered, so nobody reads it */
-    atomic_bool rung;               /* the loop will look at the mail without another ring */
-    struct door_mail *_Atomic mail; /* newest first */
-    struct door_timer timers;       /* its child is the root of the heap */
+    struct api_socket bell;        /* an eventfd; it is edge-triggered, so nobody reads it */
+    atomic_bool rung;              /* the loop will look at the mail without another ring */
+    struct api_mail *_Atomic mail; /* newest first */
+    struct api_timer timers;       /* its child is the root of the heap */
     atomic_size_t n_expected;
     atomic_bool patient; /* `patience` runs, so expected mail need not ring */
-    struct door_timer patience;
+    struct api_timer patience;
     int64_t now_ns;
     int n_events;
     struct epoll_event events[EVENTS_MAX];
@@ -30,12 +30,12 @@ struct door_loop {
 
 /* ---- Timers ---- */
 
-static struct door_timer *meld(struct door_timer *a, struct door_timer *b)
+static struct api_timer *meld(struct api_timer *a, struct api_timer *b)
 {
     if (!a || !b)
         return a ? a : b;
     if (b->due_ns < a->due_ns) {
-        struct door_timer *first = b;
+        struct api_timer *first = b;
 
         b = a;
         a = first;
@@ -49,12 +49,12 @@ static struct door_timer *meld(struct door_timer *a, struct door_timer *b)
 }
 
 /* Makes one heap of a list of siblings. */
-static struct door_timer *meld_all(struct door_timer *list)
+static struct api_timer *meld_all(struct api_timer *list)
 {
-    struct door_timer *pairs = NULL, *heap = NULL;
+    struct api_timer *pairs = NULL, *heap = NULL;
 
     while (list) {
-        struct door_timer *a = list, *b = a->next;
+        struct api_timer *a = list, *b = a->next;
 
         list = b ? b->next : NULL;
         a = meld(a, b);
@@ -62,7 +62,7 @@ static struct door_timer *meld_all(struct door_timer *list)
         pairs = a;
     }
     while (pairs) {
-        struct door_timer *a = pairs;
+        struct api_timer *a = pairs;
 
         pairs = a->next;
         heap = meld(heap, a);
@@ -70,9 +70,9 @@ static struct door_timer *meld_all(struct door_timer *list)
     return heap;
 }
 
-static void add_heap(struct door_loop *loop, struct door_timer *heap)
+static void add_heap(struct api_loop *loop, struct api_timer *heap)
 {
-    struct door_timer *root = meld(loop->timers.child, heap);
+    struct api_timer *root = meld(loop->timers.child, heap);
 
     loop->timers.child = root;
     if (root) {
@@ -81,12 +81,12 @@ static void add_heap(struct door_loop *loop, struct door_timer *heap)
     }
 }
 
-bool door_timer_runs(const struct door_timer *timer)
+bool api_timer_runs(const struct api_timer *timer)
 {
     return timer->prev != NULL;
 }
 
-void door_timer_stop(struct door_loop *loop, struct door_timer *timer)
+void api_timer_stop(struct api_loop *loop, struct api_timer *timer)
 {
     if (!timer->prev)
         return;
@@ -100,11 +100,11 @@ void door_timer_stop(struct door_loop *loop, struct door_timer *timer)
     timer->prev = timer->next = timer->child = NULL;
 }
 
-void door_timer_start(struct door_loop *loop, struct door_timer *timer, int64_t after_ms)
+void api_timer_start(struct api_loop *loop, struct api_timer *timer, int64_t after_ms)
 {
     const int64_t longest_ms = INT64_MAX / MS / 2;
 
-    door_timer_stop(loop, timer);
+    api_timer_stop(loop, timer);
     after_ms = after_ms < 0 ? 0 : after_ms > longest_ms ? longest_ms : after_ms;
     /* One ns more: a timer that starts itself again does not fire twice in one turn. */
     timer->due_ns = clock_boottime_ns() + after_ms * MS + 1;
@@ -113,49 +113,49 @@ void door_timer_start(struct door_loop *loop, struct door_timer *timer, int64_t 
 
 /* ---- Mail ---- */
 
-void door_loop_wake(struct door_loop *loop)
+void api_loop_wake(struct api_loop *loop)
 {
     if (!atomic_exchange(&loop->rung, true))
         eventfd_write(loop->bell.fd, 1);
 }
 
-static void add_mail(struct door_loop *loop, struct door_mail *mail)
+static void add_mail(struct api_loop *loop, struct api_mail *mail)
 {
     mail->next = atomic_load(&loop->mail);
     while (!atomic_compare_exchange_weak(&loop->mail, &mail->next, mail))
         ;
 }
 
-void door_loop_post(struct door_loop *loop, struct door_mail *mail)
+void api_loop_post(struct api_loop *loop, struct api_mail *mail)
 {
     add_mail(loop, mail);
-    door_loop_wake(loop);
+    api_loop_wake(loop);
 }
 
-void door_loop_expect(struct door_loop *loop)
+void api_loop_expect(struct api_loop *loop)
 {
     atomic_fetch_add(&loop->n_expected, 1);
     if (!atomic_exchange(&loop->patient, true))
-        door_timer_start(loop, &loop->patience, PATIENCE_MS);
+        api_timer_start(loop, &loop->patience, PATIENCE_MS);
 }
 
-void door_loop_post_expected(struct door_loop *loop, struct door_mail *mail)
+void api_loop_post_expected(struct api_loop *loop, struct api_mail *mail)
 {
     add_mail(loop, mail);
     if (atomic_fetch_sub(&loop->n_expected, 1) == 1 || !atomic_load(&loop->patient))
-        door_loop_wake(loop);
+        api_loop_wake(loop);
 }
 
-static void run_mail(struct door_loop *loop)
+static void run_mail(struct api_loop *loop)
 {
-    struct door_mail *oldest = NULL, *next;
+    struct api_mail *oldest = NULL, *next;
 
     if (!atomic_load(&loop->n_expected) || loop->patience.due_ns <= loop->now_ns) {
-        door_timer_stop(loop, &loop->patience); /* so it only ends the wait, and never fires */
+        api_timer_stop(loop, &loop->patience); /* so it only ends the wait, and never fires */
         atomic_store(&loop->patient, false);
     }
     atomic_store(&loop->rung, false);
-    for (struct door_mail *mail = atomic_exchange(&loop->mail, NULL); mail; mail = next) {
+    for (struct api_mail *mail = atomic_exchange(&loop->mail, NULL); mail; mail = next) {
         next = mail->next;
         mail->next = oldest;
         oldest = mail;
@@ -168,7 +168,7 @@ static void run_mail(struct door_loop *loop)
 
 /* ---- Turns ---- */
 
-int door_loop_watch(struct door_loop *loop, struct door_socket *socket, uint32_t events)
+int api_loop_watch(struct api_loop *loop, struct api_socket *socket, uint32_t events)
 {
     struct epoll_event event = {.events = events, .data.ptr = socket};
     int op = !events ? EPOLL_CTL_DEL : socket->events ? EPOLL_CTL_MOD : EPOLL_CTL_ADD;
@@ -181,7 +181,7 @@ int door_loop_watch(struct door_loop *loop, struct door_socket *socket, uint32_t
     return 0;
 }
 
-void door_loop_wait(struct door_loop *loop, bool at_once)
+void api_loop_wait(struct api_loop *loop, bool at_once)
 {
     int64_t wait_ms = at_once ? 0 : -1;
 
@@ -193,46 +193,46 @@ void door_loop_wait(struct door_loop *loop, bool at_once)
     loop->now_ns = clock_boottime_ns();
 }
 
-void door_loop_handle(struct door_loop *loop)
+void api_loop_handle(struct api_loop *loop)
 {
-    struct door_timer *timer;
+    struct api_timer *timer;
 
     for (int i = 0; i < loop->n_events; i++) {
-        struct door_socket *socket = loop->events[i].data.ptr;
+        struct api_socket *socket = loop->events[i].data.ptr;
 
         if (socket->ready && socket->events)
             socket->ready(socket, loop->events[i].events);
     }
     run_mail(loop);
     while ((timer = loop->timers.child) && timer->due_ns <= loop->now_ns) {
-        door_timer_stop(loop, timer);
+        api_timer_stop(loop, timer);
         timer->fire(timer);
     }
 }
 
-int64_t door_loop_now(const struct door_loop *loop)
+int64_t api_loop_now(const struct api_loop *loop)
 {
     return loop->now_ns;
 }
 
-int door_loop_open(struct door_loop **out)
+int api_loop_open(struct api_loop **out)
 {
-    struct door_loop *loop = calloc(1, sizeof *loop);
+    struct api_loop *loop = calloc(1, sizeof *loop);
 
     if (!loop)
         return QE_NOMEM;
     loop->now_ns = clock_boottime_ns();
     loop->epoll = epoll_create1(EPOLL_CLOEXEC);
     loop->bell.fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (door_loop_watch(loop, &loop->bell, EPOLLIN | EPOLLET)) {
-        door_loop_close(loop);
+    if (api_loop_watch(loop, &loop->bell, EPOLLIN | EPOLLET)) {
+        api_loop_close(loop);
         return QE_IO;
     }
     *out = loop;
     return 0;
 }
 
-void door_loop_close(struct door_loop *loop)
+void api_loop_close(struct api_loop *loop)
 {
     if (!loop)
         return;

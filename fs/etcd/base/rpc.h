@@ -14,7 +14,7 @@
 #include "store/base/buf.h"
 
 struct caller;
-struct door;
+struct api_server;
 struct rpc_call;
 
 enum rpc_code { /* gRPC's status codes */
@@ -58,10 +58,10 @@ struct rpc_method {
      * client ends its side without one is finished by the transport. */
     void (*input_ended)(struct rpc_call *call); /* RPC_STREAMS_IN: no more messages will come */
     void (*drained)(struct rpc_call *call);     /* rpc_unsent has come down to 0 */
-    void (*canceled)(struct rpc_call *call);    /* see above; also when the door closes */
+    void (*canceled)(struct rpc_call *call);    /* see above; also when the server closes */
 };
 
-struct door *rpc_door(const struct rpc_call *call);
+struct api_server *rpc_server(const struct rpc_call *call);
 /* The service's own pointer. It is NULL at first. */
 void *rpc_data(const struct rpc_call *call);
 void rpc_set_data(struct rpc_call *call, void *data);
@@ -90,7 +90,7 @@ void rpc_send_series(struct rpc_call *call, struct rpc_series *series);
 
 /* The bytes that were sent to this call, or to all calls, and that no socket has taken yet. */
 size_t rpc_unsent(const struct rpc_call *call);
-size_t rpc_unsent_all(const struct door *door);
+size_t rpc_unsent_all(const struct api_server *server);
 /* While a call is paused it gets no messages, and flow control holds its client back. */
 void rpc_pause(struct rpc_call *call, bool paused);
 

@@ -11,29 +11,29 @@ struct worker {
 };
 
 struct workers_pool {
-    struct door_loop *loop;
+    struct api_loop *loop;
     struct worker workers[WORKERS_MAX];
     unsigned n;
     size_t busy; /* the loop's */
 
     pthread_mutex_t lock; /* for the rest */
     pthread_cond_t wake;
-    struct door_mail *first, **last; /* the jobs that wait, linked by their mail */
+    struct api_mail *first, **last; /* the jobs that wait, linked by their mail */
     bool stopping;
 };
 
-static void job_done(struct door_mail *mail)
+static void job_done(struct api_mail *mail)
 {
-    struct door_job *job = DOOR_OWNER(mail, struct door_job, mail);
+    struct api_job *job = API_OWNER(mail, struct api_job, mail);
 
     job->pool->busy--;
     job->done(job);
 }
 
 /* NULL: the pool stops. */
-static struct door_job *next_job(struct workers_pool *pool)
+static struct api_job *next_job(struct workers_pool *pool)
 {
-    struct door_mail *mail;
+    struct api_mail *mail;
 
     pthread_mutex_lock(&pool->lock);
     while (!pool->first && !pool->stopping)
@@ -44,25 +44,25 @@ static struct door_job *next_job(struct workers_pool *pool)
     if (!pool->first)
         pool->last = &pool->first;
     pthread_mutex_unlock(&pool->lock);
-    return mail ? DOOR_OWNER(mail, struct door_job, mail) : NULL;
+    return mail ? API_OWNER(mail, struct api_job, mail) : NULL;
 }
 
 static void *worker_main(void *data)
 {
     struct worker *worker = data;
-    struct door_job *job;
+    struct api_job *job;
 
     while ((job = next_job(worker->pool))) {
         job->run(job, worker->reader);
-        door_loop_post(worker->pool->loop, &job->mail);
+        api_loop_post(worker->pool->loop, &job->mail);
     }
     return NULL;
 }
 
-void workers_add(struct workers_pool *pool, struct door_job *job)
+void workers_add(struct workers_pool *pool, struct api_job *job)
 {
     job->pool = pool;
-    job->mail = (struct door_mail){.run = job_done};
+    job->mail = (struct api_mail){.run = job_done};
     pool->busy++;
     pthread_mutex_lock(&pool->lock);
     *pool->last = &job->mail;
@@ -71,9 +71,9 @@ void workers_add(struct workers_pool *pool, struct door_job *job)
     pthread_cond_signal(&pool->wake);
 }
 
-void door_work(struct door *door, struct door_job *job)
+void api_work(struct api_server *server, struct api_job *job)
 {
-    workers_add(door->readers, job);
+    workers_add(server->readers, job);
 }
 
 size_t workers_busy(const struct workers_pool *pool)
@@ -81,20 +81,21 @@ size_t workers_busy(const struct workers_pool *pool)
     return pool->busy;
 }
 
-int workers_start(struct door *door, const char *name, unsigned n, struct workers_pool **out)
+int workers_start(struct api_server *server, const char *name, unsigned n,
+                  struct workers_pool **out)
 {
     struct workers_pool *pool = *out = calloc(1, sizeof *pool);
 
     assert(n <= WORKERS_MAX);
     if (!pool)
         return QE_NOMEM;
-    pool->loop = door->loop;
+    pool->loop = server->loop;
     pool->last = &pool->first;
     pthread_mutex_init(&pool->lock, NULL);
     pthread_cond_init(&pool->wake, NULL);
     for (; pool->n < n; pool->n++) {
         struct worker *worker = &pool->workers[pool->n];
-        int err = replica_reader(door->replica, &worker->reader);
+        int err = replica_reader(server->replica, &worker->reader);
 
         if (err)
             return err;

@@ -227,7 +227,7 @@ static int answer_once(struct txn_answer *a, const Etcdserverpb__TxnRequest *txn
     if (!err)
         err = a->is_alone ? answer_op(a, txn->success[0]) : answer_txn(a, txn);
     store_read_end(a->reader);
-    encode_header(&a->out, a->task->door, revision_now(a));
+    encode_header(&a->out, a->task->server, revision_now(a));
     return err ? err : a->out.err;
 }
 

@@ -29,7 +29,7 @@ static bool response_is_due(const struct turn *t)
 
 static int add_event(struct turn *t, const struct store_kv_event *e)
 {
-    struct store_reader *reader = t->all->door->reader;
+    struct store_reader *reader = t->all->server->reader;
     struct encoder *events = &t->all->reading.events;
     const size_t len = events->bytes.len;
     struct store_kv_event seen = *e;
@@ -89,7 +89,7 @@ static int check_regrants(struct turn *t)
 
     for (const struct regrant *r = t->all->round.regrants; !err && r && r->is.rev >= w->next_rev;
          r = r->next) {
-        err = store_kv_regrant_for(t->all->door->reader, &w->user, &w->range, &r->is);
+        err = store_kv_regrant_for(t->all->server->reader, &w->user, &w->range, &r->is);
         t->rows_left -= ROWS_AN_EVENT + (int64_t)r->is.lowest_key.len;
         if (err)
             t->all->reading.last_rev = r->is.rev;
@@ -110,7 +110,7 @@ static int read_runs(struct turn *t)
         const struct run *run = &interest->runs[i];
 
         t->run_last = run->last;
-        err = store_kv_events(t->all->door->reader, run->first > from ? run->first : from,
+        err = store_kv_events(t->all->server->reader, run->first > from ? run->first : from,
                               take_event, t);
         t->rows_left -= ROWS_A_RUN;
     }

@@ -33,13 +33,13 @@ static void left(struct task *task)
     queue_finish(&c->q, c->err, NULL);
 }
 
-/* When the door closes, the key stays: its client may go on with it through another member. */
+/* When the server closes, the key stays: its client may go on with it through another member. */
 static void give_up(struct contender *c, int err)
 {
     const struct store_step step = deletion_of(bytes_in(&c->q.key));
 
     c->err = err;
-    if (c->create_rev && !c->q.task.door->keyspace->closing)
+    if (c->create_rev && !c->q.task.server->keyspace->closing)
         queue_submit_if(&c->q, step.range.key, c->create_rev, &step, NULL, left);
     else
         left(&c->q.task);
@@ -49,7 +49,7 @@ static void win(struct contender *c, int64_t rev)
 {
     struct encoder e = {0};
 
-    encode_header(&e, c->q.task.door, rev);
+    encode_header(&e, c->q.task.server, rev);
     if (c->campaign) {
         const size_t opened = encode_open(&e, 2);
 
@@ -79,7 +79,7 @@ static void look(struct task *task);
 /* `before` gets the key that the contender waits for. QE_AGAIN: it will look again. */
 static int read_queue(struct contender *c, int64_t *rev, struct store_kv *before)
 {
-    struct store_reader *reader = c->q.task.door->reader;
+    struct store_reader *reader = c->q.task.server->reader;
     const struct store_range own = {.key = bytes_in(&c->q.key)};
     struct store_kv_view view = {.rows_left = STORE_KV_ROWS_MAX};
     struct store_kv_span span;
@@ -91,7 +91,7 @@ static int read_queue(struct contender *c, int64_t *rev, struct store_kv *before
     *rev = view.rev = span.rev;
     err =
         store_kv_range(reader, &view, &own, (struct store_bytes){0}, note_create_rev, &create_rev);
-    keys_spend(c->q.task.door, ROWS_A_LOOK);
+    keys_spend(c->q.task.server, ROWS_A_LOOK);
     if (!c->create_rev)
         c->create_rev = create_rev;
     if (!err && (!create_rev || create_rev != c->create_rev))
@@ -186,7 +186,7 @@ static void contend(struct contender *c, int64_t lease)
     struct task *task = &c->q.task;
 
     c->lease = lease;
-    if (watchers_are_full(task->door->keyspace->watchers))
+    if (watchers_are_full(task->server->keyspace->watchers))
         give_up(c, QE_NOMEM);
     else if (lease || (task->err = lease_draw_number(&c->lease)) != 0)
         enter(task);

@@ -94,7 +94,7 @@ static int count_txn(struct txn_cost *c, const Etcdserverpb__TxnRequest *txn)
  * first. */
 static int count(struct txn_cost c, const Etcdserverpb__TxnRequest *txn, int64_t *rows_left)
 {
-    const struct store_user user = user_of(door_client(c.task->call));
+    const struct store_user user = user_of(api_client(c.task->call));
     int64_t bytes_left = COMPARED_BYTES_MAX;
     int err;
 
@@ -113,7 +113,7 @@ static int count(struct txn_cost c, const Etcdserverpb__TxnRequest *txn, int64_t
 
 static bool is_root(const struct task *task)
 {
-    return user_of(door_client(task->call)).uid == 0;
+    return user_of(api_client(task->call)).uid == 0;
 }
 
 /* For another user than root, each key may need a walk of its directories, and a range may be of an
@@ -147,34 +147,34 @@ static bool is_within_limits(const struct task *task, const struct txn_plan *pla
 bool cost_may_be_high(const struct task *task, const Etcdserverpb__TxnRequest *txn,
                       const struct txn_plan *plan)
 {
-    struct door *door = task->door;
-    const struct txn_cost cost = {.task = task, .reader = door->reader, .is_exact = true};
+    struct api_server *server = task->server;
+    const struct txn_cost cost = {.task = task, .reader = server->reader, .is_exact = true};
     int64_t rows_left = LOOP_ROWS - (int64_t)plan->n_steps;
     struct store_glance glance;
     int err;
 
     if (!plan->shows_state)
         return false;
-    replica_glance(door->replica, &glance);
+    replica_glance(server->replica, &glance);
     if (glance.level < STORE_KEYS_2_LEVEL || is_within_limits(task, plan, &glance))
         return false;
-    if (rows_left <= 0 || door->is_busy)
+    if (rows_left <= 0 || server->is_busy)
         return true;
     err = count(cost, txn, &rows_left);
-    keys_spend(door, LOOP_ROWS - rows_left);
+    keys_spend(server, LOOP_ROWS - rows_left);
     return err != 0;
 }
 
 size_t cost_weight(const struct task *task, const Etcdserverpb__TxnRequest *txn,
                    const struct txn_plan *plan)
 {
-    struct door *door = task->door;
-    const struct txn_cost cost = {.task = task, .reader = door->reader, .is_exact = true};
+    struct api_server *server = task->server;
+    const struct txn_cost cost = {.task = task, .reader = server->reader, .is_exact = true};
     int64_t rows_left = LIGHT_ROWS;
     struct store_glance tree;
     double weight = (double)plan->steps.len + (double)plan->n_steps * REPLICA_WEIGHT_OF_ROW, rows;
 
-    replica_glance(door->replica, &tree);
+    replica_glance(server->replica, &tree);
     weight += (double)plan->n_kept * (double)tree.max_value;
     rows = most_rows(task, plan, &tree) - (double)plan->steps.len;
     if (plan->n_values > 1)
@@ -182,7 +182,7 @@ size_t cost_weight(const struct task *task, const Etcdserverpb__TxnRequest *txn,
     if (rows > LIGHT_ROWS && weight < REPLICA_WEIGHT_AT_ONCE) {
         if (count(cost, txn, &rows_left))
             weight += rows * BYTES_A_ROW;
-        keys_spend(door, LIGHT_ROWS - rows_left);
+        keys_spend(server, LIGHT_ROWS - rows_left);
     }
     return weight < REPLICA_WEIGHT_AT_ONCE ? (size_t)weight : REPLICA_WEIGHT_AT_ONCE;
 }

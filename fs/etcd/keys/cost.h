@@ -1,8 +1,8 @@
 /* Finds out whether a write would read too much, before it enters the log.
  *
  * The store refuses such a write only when it reaches the limit, and all writes of all members wait
- * until then. So the door decides the compares as the store does, and counts what the chosen steps
- * read. The store has the last word on a write that the door lets pass. */
+ * until then. So the server decides the compares as the store does, and counts what the chosen
+ * steps read. The store has the last word on a write that the server lets pass. */
 #ifndef QFS_FS_ETCD_KEYS_COST_H
 #define QFS_FS_ETCD_KEYS_COST_H
 

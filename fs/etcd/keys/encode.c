@@ -62,13 +62,13 @@ void encode_close(struct encoder *e, size_t opened)
     e->bytes.len += more;
 }
 
-void encode_header(struct encoder *e, struct door *door, int64_t rev)
+void encode_header(struct encoder *e, struct api_server *server, int64_t rev)
 {
     Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
     const size_t opened = encode_open(e, 1);
 
-    if (door)
-        door_header(door, rev, &header);
+    if (server)
+        api_header(server, rev, &header);
     encode_number(e, 1, (int64_t)header.cluster_id);
     encode_number(e, 2, (int64_t)header.member_id);
     encode_number(e, 3, rev);

@@ -3,7 +3,7 @@
 #ifndef QFS_FS_ETCD_KEYS_ENCODE_H
 #define QFS_FS_ETCD_KEYS_ENCODE_H
 
-#include "fs/etcd/base/door_parts.h"
+#include "fs/etcd/base/server_internal.h"
 #include "store/keys.h"
 
 struct encoder { /* all zeros at first */
@@ -22,8 +22,8 @@ void encode_raw(struct encoder *e, struct store_bytes fields);
 size_t encode_open(struct encoder *e, unsigned field);
 void encode_close(struct encoder *e, size_t opened);
 
-/* Field 1 of a response. `door` NULL: with the revision alone, as within a transaction. */
-void encode_header(struct encoder *e, struct door *door, int64_t rev);
+/* Field 1 of a response. `server` NULL: with the revision alone, as within a transaction. */
+void encode_header(struct encoder *e, struct api_server *server, int64_t rev);
 /* A KeyValue. `reader` NULL: without its value. */
 void encode_kv(struct encoder *e, unsigned field, const struct store_kv *kv,
                struct store_reader *reader);

@@ -34,7 +34,7 @@ static int add_key(void *data, const struct store_kv *kv)
 static int read_page(struct hash_call *c, struct store_bytes from)
 {
     static const struct store_range all = {{"", 1}, {"", 1}};
-    const struct store_user user = user_of(door_client(c->task.call));
+    const struct store_user user = user_of(api_client(c->task.call));
     struct store_kv_view view = {.rev = c->rev,
                                  .user = &user,
                                  .rows_left = INT64_MAX,
@@ -91,7 +91,7 @@ static void hashed(struct task *task)
         task_fail(task, task->err);
         return;
     }
-    door_header(task->door, task->rev, &header);
+    api_header(task->server, task->rev, &header);
     response.header = &header;
     response.hash = c->hash;
     response.hash_revision = c->rev;
@@ -104,10 +104,10 @@ static void hashed(struct task *task)
 static void begin(struct task *task)
 {
     struct hash_call *c = (struct hash_call *)task;
-    int err = task->err ? task->err : keys_read_begin(task->door->reader, &c->span);
+    int err = task->err ? task->err : keys_read_begin(task->server->reader, &c->span);
 
     if (!err) {
-        store_read_end(task->door->reader);
+        store_read_end(task->server->reader);
         task->rev = c->span.rev;
         c->rev = c->rev > 0 ? c->rev : c->span.rev;
         err = c->rev > c->span.rev ? QE_RANGE : c->rev < c->span.floor ? QE_COMPACTED : 0;
@@ -127,7 +127,7 @@ static void call_hash_kv(struct rpc_call *call, const ProtobufCMessage *request)
     if (!c)
         return;
     c->rev = ((const Etcdserverpb__HashKVRequest *)request)->revision;
-    if (c->rev > keys_revision(c->task.door)) /* another member may have named it */
+    if (c->rev > keys_revision(c->task.server)) /* another member may have named it */
         task_await_newest(&c->task, begin);
     else
         begin(&c->task);

@@ -94,7 +94,7 @@ static void range_found(void *data, struct range_node *node)
 {
     const struct interest_search *finding = data;
 
-    finding->found(finding->data, DOOR_OWNER(node, struct interest, node));
+    finding->found(finding->data, API_OWNER(node, struct interest, node));
 }
 
 size_t interests_find(const struct interests *set, struct store_bytes key, interest_found_cb found,

@@ -5,27 +5,27 @@
 
 #include "fs/etcd/keys/watchers.h"
 
-static void keep(struct door *door, int64_t rev)
+static void keep(struct api_server *server, int64_t rev)
 {
-    door->keyspace->kept = rev;
-    replica_keep(door->replica, rev);
+    server->keyspace->kept = rev;
+    replica_keep(server->replica, rev);
 }
 
 void task_keep(struct task *task, int64_t rev)
 {
-    struct keyspace *ks = task->door->keyspace;
-    const int64_t newest = keys_revision(task->door);
+    struct keyspace *ks = task->server->keyspace;
+    const int64_t newest = keys_revision(task->server);
 
     assert(!task->keeps && rev > 0);
     task->keeps = rev < newest ? rev : newest;
     DL_APPEND(ks->keeping, task);
     if (task->keeps < ks->kept)
-        keep(task->door, task->keeps);
+        keep(task->server, task->keeps);
 }
 
 void task_keep_nothing(struct task *task)
 {
-    struct keyspace *ks = task->door->keyspace;
+    struct keyspace *ks = task->server->keyspace;
 
     if (!task->keeps)
         return;
@@ -34,9 +34,9 @@ void task_keep_nothing(struct task *task)
     DL_DELETE(ks->keeping, task);
 }
 
-void tasks_update_keep(struct door *door)
+void tasks_update_keep(struct api_server *server)
 {
-    struct keyspace *ks = door->keyspace;
+    struct keyspace *ks = server->keyspace;
     int64_t lowest = watchers_keep(ks->watchers);
     const struct task *task;
 
@@ -46,7 +46,7 @@ void tasks_update_keep(struct door *door)
     DL_FOREACH(ks->keeping, task)
         if (task->keeps < lowest)
             lowest = task->keeps;
-    keep(door, lowest);
+    keep(server, lowest);
 }
 
 void task_fail(struct task *task, int err)

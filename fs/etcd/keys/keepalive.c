@@ -37,7 +37,7 @@ static void respond(struct renewals *s, const struct renewal *r)
     const bool gone = r->task.err == QE_NOENT || r->task.err == QE_NODATA;
     struct encoder e = {.err = gone ? 0 : r->task.err};
 
-    encode_header(&e, r->task.door, keys_revision(r->task.door));
+    encode_header(&e, r->task.server, keys_revision(r->task.server));
     encode_number(&e, 2, r->number);
     encode_number(&e, 3, gone ? 0 : r->ttl_s);
     if (e.err)
@@ -80,14 +80,14 @@ static int renew(struct renewal *r)
 {
     struct task *task = &r->task;
     struct store_lease lease;
-    int err = r->stream->call ? lease_find(task->door, r->number, &lease, &task->rev) : QE_INTR;
+    int err = r->stream->call ? lease_find(task->server, r->number, &lease, &task->rev) : QE_INTR;
 
     if (err)
         return err;
-    if (!lease_is_of(&lease, door_client(r->stream->call)))
+    if (!lease_is_of(&lease, api_client(r->stream->call)))
         return QE_ACCES;
     r->ttl_s = lease.ttl_ns / SECOND;
-    replica_lease_renew(task->door->replica, task_quick_request(task, renewed), lease.id);
+    replica_lease_renew(task->server->replica, task_quick_request(task, renewed), lease.id);
     return 0;
 }
 
@@ -108,7 +108,7 @@ static void add_renewal(struct renewals *s, int64_t number)
         end_call(s, QE_NOMEM);
         return;
     }
-    *r = (struct renewal){.task.door = rpc_door(s->call), .stream = s, .number = number};
+    *r = (struct renewal){.task.server = rpc_server(s->call), .stream = s, .number = number};
     *(s->first ? &s->last->next : &s->first) = r;
     s->last = r;
     s->n++;

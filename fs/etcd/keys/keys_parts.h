@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 #include <stddef.h>
 
-#include "fs/etcd/base/door_parts.h"
+#include "fs/etcd/base/server_internal.h"
 #include "fs/etcd/base/errors.h"
 #include "fs/etcd/task.h"
 #include "store/base/units.h"
@@ -24,7 +24,7 @@ enum {
     /* A larger answer is measured before it is made, so that a refusal takes little memory. */
     UNMEASURED_MAX = 32 << 20,
     STREAM_UNSENT_MAX = 1 << 20, /* beyond it a stream gets nothing more until its client reads */
-    DOOR_UNSENT_MAX = 256 << 20, /* beyond it, of all calls together, long answers wait */
+    API_UNSENT_MAX = 256 << 20,  /* beyond it, of all calls together, long answers wait */
 };
 
 static inline struct store_bytes bytes_of(ProtobufCBinaryData data)
@@ -42,7 +42,7 @@ static inline ProtobufCBinaryData data_in(const struct buf *b)
     return (ProtobufCBinaryData){b->len, b->data};
 }
 
-static inline struct store_user user_of(const struct door_client *client)
+static inline struct store_user user_of(const struct api_client *client)
 {
     return (struct store_user){client->uid, client->gid, client->groups, client->n_groups};
 }
@@ -50,7 +50,7 @@ static inline struct store_user user_of(const struct door_client *client)
 /* While very much is unsent, only a stream whose client has taken everything gets more. */
 static inline bool stream_has_room(const struct rpc_call *call)
 {
-    const bool crowded = rpc_unsent_all(rpc_door(call)) > DOOR_UNSENT_MAX;
+    const bool crowded = rpc_unsent_all(rpc_server(call)) > API_UNSENT_MAX;
 
     return rpc_unsent(call) < (crowded ? 1 : STREAM_UNSENT_MAX);
 }
@@ -61,7 +61,7 @@ static inline bool stream_has_room(const struct rpc_call *call)
  * task_keep_nothing. */
 void task_keep(struct task *task, int64_t rev);
 void task_keep_nothing(struct task *task);
-void tasks_update_keep(struct door *door);
+void tasks_update_keep(struct api_server *server);
 /* Ends the task's call with the error, gives its revision up, and frees the task. */
 void task_fail(struct task *task, int err);
 
@@ -72,15 +72,15 @@ void task_read_short(struct task *task, task_cb then);
 /* Calls `then` after the short reads that wait already. */
 void task_defer(struct task *task, task_cb then);
 /* Counts rows that were read on the loop. */
-void keys_spend(struct door *door, int64_t rows);
+void keys_spend(struct api_server *server, int64_t rows);
 /* The rows that a check of the user's right to the key counts. */
 int64_t rows_of_rights(const struct store_user *user, struct store_bytes key);
 /* Runs `read` on a worker, and then `then` with its result. That is QE_INTR if the task is
  * abandoned before a worker is free. */
 void task_read_long(struct task *task, task_read_cb read, task_cb then);
-/* Whether its call was canceled or, if it has none, the door closes. Any thread. */
+/* Whether its call was canceled or, if it has none, the server closes. Any thread. */
 bool task_is_abandoned(const struct task *task);
-void reads_turn_ends(struct door *door);
+void reads_turn_ends(struct api_server *server);
 
 /* ---- keyspace.c ---- */
 
@@ -92,7 +92,7 @@ struct keyspace {
     bool keep_may_rise;
     bool closing;
     struct task turning_on; /* turns the keys on, with the next one */
-    struct door_timer retry;
+    struct api_timer retry;
     int64_t rows_spent;      /* by the short reads of this turn */
     struct task *deferred;   /* a list of those that wait for a later turn */
     struct task *long_reads; /* a list of those that wait for a worker */
@@ -102,7 +102,7 @@ struct keyspace {
     size_t roster_bytes;
     struct watchers *watchers;
     struct watch_stream *streams; /* a list */
-    struct door_timer streams_tick;
+    struct api_timer streams_tick;
     size_t n_progress_wanted; /* streams that wait for a report of progress */
     struct dir_sweep *sweep;
     uint32_t told_uids[TOLD_UIDS_MAX]; /* keys_tell_left_out */
@@ -119,27 +119,27 @@ void task_reply_header(struct task *task);
 void task_submit_steps(struct task *task, enum store_op_kind kind, struct store_bytes steps,
                        task_cb then);
 /* Logs that a user may not read a key of a range, once for each user. */
-void keys_tell_left_out(struct door *door, uint32_t uid, struct store_bytes key);
-bool keys_are_on(struct door *door);
-int64_t keys_revision(struct door *door); /* the newest one */
+void keys_tell_left_out(struct api_server *server, uint32_t uid, struct store_bytes key);
+bool keys_are_on(struct api_server *server);
+int64_t keys_revision(struct api_server *server); /* the newest one */
 
 /* ---- The services ---- */
 
 extern const struct rpc_method kv_methods[], watch_methods[], lease_methods[], keepalive_methods[],
     contend_methods[], observe_methods[], hash_kv_methods[];
 
-void watch_report_progress(struct door *door);
+void watch_report_progress(struct api_server *server);
 /* Cancels the watchers that the roles of their clients no longer allow. */
-void watch_check_rights(struct door *door);
+void watch_check_rights(struct api_server *server);
 
 /* lease.c: looks a lease up by its number, in a transaction of its own. QE_NODATA: there is none.
  */
-int lease_find(struct door *door, int64_t number, struct store_lease *out, int64_t *rev);
+int lease_find(struct api_server *server, int64_t number, struct store_lease *out, int64_t *rev);
 int lease_draw_number(int64_t *number);
 void lease_grant(struct task *task, int64_t number, int64_t ttl_s, task_cb then);
-bool lease_is_of(const struct store_lease *lease, const struct door_client *client);
+bool lease_is_of(const struct store_lease *lease, const struct api_client *client);
 
-int sweep_open(struct door *door);
-void sweep_stop(struct door *door);
+int sweep_open(struct api_server *server);
+void sweep_stop(struct api_server *server);
 
 #endif

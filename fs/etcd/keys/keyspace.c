@@ -1,8 +1,8 @@
-/* The life of the services on keys and leases. A door turns the keys on: when it opens, or when the
- * cluster comes to their level.
+/* The life of the services on keys and leases. A server turns the keys on: when it opens, or when
+ * the cluster comes to their level.
  *
- * A reader's door is shut until it has passed one barrier. A reader flushes nothing, so a power cut
- * may have taken its store back behind revisions that clients have seen. */
+ * A reader's server is shut until it has passed one barrier. A reader flushes nothing, so a power
+ * cut may have taken its store back behind revisions that clients have seen. */
 #include "fs/etcd/keys/keyspace.h"
 
 #include <assert.h>
@@ -35,29 +35,29 @@ int keys_read_begin(struct store_reader *reader, struct store_kv_span *span)
     return err;
 }
 
-static struct store_glance glance_of(struct door *door)
+static struct store_glance glance_of(struct api_server *server)
 {
     struct store_glance glance;
 
-    replica_glance(door->replica, &glance);
+    replica_glance(server->replica, &glance);
     return glance;
 }
 
-bool keys_are_on(struct door *door)
+bool keys_are_on(struct api_server *server)
 {
-    return glance_of(door).keys;
+    return glance_of(server).keys;
 }
 
-int64_t keys_revision(struct door *door)
+int64_t keys_revision(struct api_server *server)
 {
-    return glance_of(door).rev;
+    return glance_of(server).rev;
 }
 
 void keys_reply_header(struct rpc_call *call, int64_t rev)
 {
     struct encoder e = {0};
 
-    encode_header(&e, rpc_door(call), rev);
+    encode_header(&e, rpc_server(call), rev);
     if (e.err)
         rpc_fail(call, QE_TIMEDOUT); /* something may have been written */
     else
@@ -74,11 +74,11 @@ void task_reply_header(struct task *task)
 void task_submit_steps(struct task *task, enum store_op_kind kind, struct store_bytes steps,
                        task_cb then)
 {
-    const struct door_client *client = door_client(task->call);
+    const struct api_client *client = api_client(task->call);
     const size_t n_groups = client->uid ? client->n_groups : 0;
     struct buf groups = {0};
     /* Below the level of the keys, a member of an older release would stop at this command. */
-    int err = keys_are_on(task->door) ? buf_resize(&groups, 4 * n_groups) : KEYS_OFF;
+    int err = keys_are_on(task->server) ? buf_resize(&groups, 4 * n_groups) : KEYS_OFF;
 
     if (err) {
         task_resume(task, err, then);
@@ -91,9 +91,9 @@ void task_submit_steps(struct task *task, enum store_op_kind kind, struct store_
     buf_fini(&groups);
 }
 
-void keys_tell_left_out(struct door *door, uint32_t uid, struct store_bytes key)
+void keys_tell_left_out(struct api_server *server, uint32_t uid, struct store_bytes key)
 {
-    struct keyspace *ks = door->keyspace;
+    struct keyspace *ks = server->keyspace;
 
     for (size_t i = 0; i < ks->n_told_uids; i++)
         if (ks->told_uids[i] == uid)
@@ -114,36 +114,36 @@ static const struct store_command turn_on_command = {
 
 static void tried(struct task *task)
 {
-    struct keyspace *ks = DOOR_OWNER(task, struct keyspace, turning_on);
+    struct keyspace *ks = API_OWNER(task, struct keyspace, turning_on);
 
     if (task->err == QE_NOSPC)
         log_warn("etcd", "the quota is too small for etcd's keys: raise it, then run "
                          "quorumfs config set etcd-keys on");
-    task->door->turns_keys_on =
+    task->server->turns_keys_on =
         task->err && task->err != QE_NOSPC && task->err != QE_ROFS && !ks->closing;
-    if (task->door->turns_keys_on)
-        door_timer_start(task->door->loop, &ks->retry, RETRY_MS);
+    if (task->server->turns_keys_on)
+        api_timer_start(task->server->loop, &ks->retry, RETRY_MS);
 }
 
 static void barrier_passed(struct task *task)
 {
-    task->door->is_shut = task->err != 0;
+    task->server->is_shut = task->err != 0;
     task->err = KEYS_OFF; /* the next try looks at the keys */
     tried(task);
 }
 
-static void try_again(struct door_timer *timer)
+static void try_again(struct api_timer *timer)
 {
-    struct task *task = &DOOR_OWNER(timer, struct keyspace, retry)->turning_on;
-    const struct store_glance glance = glance_of(task->door);
+    struct task *task = &API_OWNER(timer, struct keyspace, retry)->turning_on;
+    const struct store_glance glance = glance_of(task->server);
 
     task->err = glance.keys ? 0 : KEYS_OFF;
-    if (task->door->is_shut)
+    if (task->server->is_shut)
         task_await_newest(task, barrier_passed);
     else if (glance.keys || glance.level < STORE_KEYS_LEVEL)
         tried(task);
     else /* also a read-only member does this: it changes no file */
-        replica_submit(task->door->replica, task_request(task, tried), &turn_on_command);
+        replica_submit(task->server->replica, task_request(task, tried), &turn_on_command);
 }
 
 struct first_answer {
@@ -161,16 +161,16 @@ static void first_answered(struct replica_request *request, int err, int64_t rev
 }
 
 /* Waits for a command, or for a barrier if there is none. The loop does not run yet. */
-static int ask_and_wait(struct door *door, const struct store_command *command)
+static int ask_and_wait(struct api_server *server, const struct store_command *command)
 {
     struct first_answer answer = {0};
     struct replica_request request = {.data = &answer, .cb = first_answered};
 
     sem_init(&answer.given, 0, 0);
     if (command)
-        replica_submit(door->replica, &request, command);
+        replica_submit(server->replica, &request, command);
     else
-        replica_barrier(door->replica, &request);
+        replica_barrier(server->replica, &request);
     while (sem_wait(&answer.given) && errno == EINTR)
         continue;
     sem_destroy(&answer.given);
@@ -179,77 +179,77 @@ static int ask_and_wait(struct door *door, const struct store_command *command)
 
 /* Runs before the first client is served. If there is a quorum, a reader passes its first barrier
  * here, and the keys are turned on. Otherwise a timer tries both again. */
-static void open_at_once(struct door *door)
+static void open_at_once(struct api_server *server)
 {
-    const int refusal = replica_writable(door->replica);
+    const int refusal = replica_writable(server->replica);
     struct store_glance glance;
 
-    if (replica_is_reader(door->replica))
-        door->is_shut = door_is_leaderless(door) || ask_and_wait(door, NULL);
-    glance = glance_of(door);
-    if (!door->is_shut && !refusal && !glance.keys && glance.level >= STORE_KEYS_LEVEL)
-        ask_and_wait(door, &turn_on_command);
+    if (replica_is_reader(server->replica))
+        server->is_shut = api_is_leaderless(server) || ask_and_wait(server, NULL);
+    glance = glance_of(server);
+    if (!server->is_shut && !refusal && !glance.keys && glance.level >= STORE_KEYS_LEVEL)
+        ask_and_wait(server, &turn_on_command);
 }
 
 /* ---- Life ---- */
 
-int keyspace_open(struct door *door)
+int keyspace_open(struct api_server *server)
 {
-    struct keyspace *ks = door->keyspace = calloc(1, sizeof *ks);
+    struct keyspace *ks = server->keyspace = calloc(1, sizeof *ks);
 
     if (!ks)
         return QE_NOMEM;
     ks->kept = INT64_MAX;
-    ks->turning_on.door = door;
+    ks->turning_on.server = server;
     ks->retry.fire = try_again;
     ks->memo = memo_new();
-    if (!ks->memo || watchers_open(door) || sweep_open(door)) {
-        keyspace_close(door);
+    if (!ks->memo || watchers_open(server) || sweep_open(server)) {
+        keyspace_close(server);
         return QE_NOMEM;
     }
-    open_at_once(door);
-    door->turns_keys_on = door->is_shut || !keys_are_on(door);
-    if (door->turns_keys_on)
-        door_timer_start(door->loop, &ks->retry, RETRY_MS);
+    open_at_once(server);
+    server->turns_keys_on = server->is_shut || !keys_are_on(server);
+    if (server->turns_keys_on)
+        api_timer_start(server->loop, &ks->retry, RETRY_MS);
     return 0;
 }
 
-void keyspace_turn_ends(struct door *door)
+void keyspace_turn_ends(struct api_server *server)
 {
-    struct keyspace *ks = door->keyspace;
+    struct keyspace *ks = server->keyspace;
 
-    if (door->rights_changed)
-        watch_check_rights(door);
-    door->rights_changed = false;
+    if (server->rights_changed)
+        watch_check_rights(server);
+    server->rights_changed = false;
     if (watchers_serve(ks->watchers))
-        watch_report_progress(door);
-    reads_turn_ends(door);
-    tasks_update_keep(door);
+        watch_report_progress(server);
+    reads_turn_ends(server);
+    tasks_update_keep(server);
 }
 
-void keyspace_changed(struct door *door)
+void keyspace_changed(struct api_server *server)
 {
-    watchers_changed(door->keyspace->watchers);
+    watchers_changed(server->keyspace->watchers);
 }
 
-void keyspace_closing(struct door *door)
+void keyspace_closing(struct api_server *server)
 {
-    door->keyspace->closing = true;
-    door_timer_stop(door->loop, &door->keyspace->retry);
-    sweep_stop(door);
+    server->keyspace->closing = true;
+    api_timer_stop(server->loop, &server->keyspace->retry);
+    sweep_stop(server);
 }
 
-void keyspace_close(struct door *door)
+void keyspace_close(struct api_server *server)
 {
-    struct keyspace *ks = door->keyspace;
+    struct keyspace *ks = server->keyspace;
 
     if (!ks)
         return;
     assert(!ks->keeping && !ks->streams && !ks->long_reads && !ks->deferred);
-    replica_keep(door->replica, INT64_MAX);
+    replica_keep(server->replica, INT64_MAX);
     memo_free(ks->memo);
     watchers_close(ks->watchers);
     free(ks->sweep);
     free(ks);
-    door->keyspace = NULL;
+    server->keyspace = NULL;
 }

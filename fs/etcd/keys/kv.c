@@ -43,7 +43,8 @@ static int read_answer(struct kv_call *c, struct store_reader *reader, bool on_l
     int err = answer_make(&a, c->txn);
 
     if (on_loop)
-        keys_spend(c->task.door, LOOP_ROWS - a.rows_left + (int64_t)a.out.bytes.len / BYTES_A_ROW);
+        keys_spend(c->task.server,
+                   LOOP_ROWS - a.rows_left + (int64_t)a.out.bytes.len / BYTES_A_ROW);
     if (err)
         buf_fini(&a.out.bytes);
     c->answer = a.out.bytes;
@@ -55,7 +56,7 @@ static int read_answer(struct kv_call *c, struct store_reader *reader, bool on_l
 static void finish(struct kv_call *c, int err)
 {
     if (c->left_out.len)
-        keys_tell_left_out(c->task.door, c->user.uid, bytes_in(&c->left_out));
+        keys_tell_left_out(c->task.server, c->user.uid, bytes_in(&c->left_out));
     buf_fini(&c->left_out);
     if (err) {
         task_fail(&c->task, c->base ? QE_TIMEDOUT : err);
@@ -80,10 +81,10 @@ static void long_read_done(struct task *task)
 static void answer_on_loop(struct task *task)
 {
     struct kv_call *c = (struct kv_call *)task;
-    int err = read_answer(c, task->door->reader, true);
+    int err = read_answer(c, task->server->reader, true);
 
     /* While many answers are unsent, only small ones are added at once. */
-    if (!err && c->answer.len > SMALL_BYTES && rpc_unsent_all(task->door) > DOOR_UNSENT_MAX) {
+    if (!err && c->answer.len > SMALL_BYTES && rpc_unsent_all(task->server) > API_UNSENT_MAX) {
         buf_fini(&c->answer);
         err = QE_AGAIN;
     }
@@ -115,7 +116,7 @@ static void applied(struct task *task)
     struct kv_call *c = (struct kv_call *)task;
 
     if (task->err == QE_NOSPC)
-        door_note_no_space(task->door);
+        api_note_no_space(task->server);
     if (!task->err) {
         c->took_rev = task->ino != 0;
         c->base = task->rev - c->took_rev;
@@ -157,11 +158,11 @@ static void begin(struct kv_call *c, const Etcdserverpb__TxnRequest *txn)
 {
     struct task *task = &c->task;
     struct txn_plan plan;
-    int err = plan_make(txn, (size_t)task->door->opt->max_txn_ops, &plan);
+    int err = plan_make(txn, (size_t)task->server->opt->max_txn_ops, &plan);
 
-    keys_spend(task->door, (int64_t)plan.n_steps / STEPS_A_ROW);
+    keys_spend(task->server, (int64_t)plan.n_steps / STEPS_A_ROW);
     c->txn = txn;
-    c->user = user_of(door_client(task->call));
+    c->user = user_of(api_client(task->call));
     c->oldest_rev = plan.oldest_rev;
     c->shows_state = plan.shows_state;
     if (err) {
@@ -170,9 +171,9 @@ static void begin(struct kv_call *c, const Etcdserverpb__TxnRequest *txn)
         const bool may_cost = cost_may_be_high(task, txn, &plan);
 
         task->weight = cost_weight(task, txn, &plan);
-        c->kind = plan_frees(&plan, task->door->reader) ? STORE_OP_KV_DELETE : STORE_OP_KV;
+        c->kind = plan_frees(&plan, task->server->reader) ? STORE_OP_KV_DELETE : STORE_OP_KV;
         buf_move(&c->steps, &plan.steps);
-        if (may_cost && !door_may_write(task->door))
+        if (may_cost && !api_may_write(task->server))
             task_await_newest(task, check_cost);
         else
             submit_or_fail(task);
@@ -238,7 +239,7 @@ static void submit_compaction(struct task *task, int64_t rev)
     struct store_op op = {.kind = STORE_OP_COMPACT, .rev = rev - 1};
     struct store_glance glance;
 
-    replica_glance(task->door->replica, &glance);
+    replica_glance(task->server->replica, &glance);
     if (glance.level >= STORE_KEYS_2_LEVEL) {
         op.flags = STORE_COMPACT_FOR_CLIENTS;
         op.rev = rev;
@@ -250,13 +251,13 @@ static void compact(struct task *task)
 {
     const int64_t rev = ((struct compaction *)task)->rev;
     struct store_kv_span span;
-    int err = task->err ? task->err : keys_read_begin(task->door->reader, &span);
+    int err = task->err ? task->err : keys_read_begin(task->server->reader, &span);
 
     if (err) {
         task_fail(task, err);
         return;
     }
-    store_read_end(task->door->reader);
+    store_read_end(task->server->reader);
     task->rev = span.rev;
     if (rev > span.rev)
         task_fail(task, QE_RANGE);
@@ -275,7 +276,7 @@ static void call_compact(struct rpc_call *call, const ProtobufCMessage *request)
     if (!c)
         return;
     c->rev = ((const Etcdserverpb__CompactionRequest *)request)->revision;
-    if (door_client(call)->privileged)
+    if (api_client(call)->privileged)
         task_await_newest(&c->task, compact);
     else
         task_fail(&c->task, QE_ACCES);

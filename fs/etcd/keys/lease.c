@@ -22,27 +22,27 @@ struct lease_call {
     struct encoder out;
 };
 
-int lease_find(struct door *door, int64_t number, struct store_lease *out, int64_t *rev)
+int lease_find(struct api_server *server, int64_t number, struct store_lease *out, int64_t *rev)
 {
     struct store_kv_span span;
-    int err = keys_read_begin(door->reader, &span);
+    int err = keys_read_begin(server->reader, &span);
 
     if (err)
         return err;
     *rev = span.rev;
-    err = store_kv_lease(door->reader, number, out);
-    store_read_end(door->reader);
+    err = store_kv_lease(server->reader, number, out);
+    store_read_end(server->reader);
     return err == QE_NOENT ? QE_NODATA : err;
 }
 
-bool lease_is_of(const struct store_lease *lease, const struct door_client *client)
+bool lease_is_of(const struct store_lease *lease, const struct api_client *client)
 {
     return client->privileged || client->by_roles || client->uid == lease->owner;
 }
 
 static void reply(struct lease_call *c, int64_t rev)
 {
-    encode_header(&c->out, c->task.door, rev);
+    encode_header(&c->out, c->task.server, rev);
     if (c->task.err || c->out.err)
         rpc_fail(c->task.call, c->task.err ? c->task.err : c->out.err);
     else
@@ -76,7 +76,7 @@ void lease_grant(struct task *task, int64_t number, int64_t ttl_s, task_cb then)
 
     if (!is_free)
         task_resume(task, QE_EXIST, then);
-    else if (!keys_are_on(task->door))
+    else if (!keys_are_on(task->server))
         task_resume(task, KEYS_OFF, then);
     else
         task_submit(task, &op, then);
@@ -120,7 +120,7 @@ static void call_grant(struct rpc_call *call, const ProtobufCMessage *message)
 
 static void was_set(struct task *task)
 {
-    if (task->err == QE_STALE && lease_find(task->door, ((struct lease_call *)task)->number,
+    if (task->err == QE_STALE && lease_find(task->server, ((struct lease_call *)task)->number,
                                             &(struct store_lease){0}, &task->rev) == QE_NODATA)
         task->err = QE_NODATA;
     reply((struct lease_call *)task, task->rev);
@@ -130,7 +130,7 @@ static void set_newest(struct task *task)
 {
     struct lease_call *c = (struct lease_call *)task;
     const int err =
-        task->err ? task->err : lease_find(task->door, c->number, &c->lease, &task->rev);
+        task->err ? task->err : lease_find(task->server, c->number, &c->lease, &task->rev);
     const struct store_op op = {.kind = STORE_OP_LEASE,
                                 .flags = STORE_LEASE_TTL,
                                 .ino = c->lease.id,
@@ -153,7 +153,7 @@ static void call_set(struct rpc_call *call, const ProtobufCMessage *message)
     c->number = r->id;
     c->ttl_s = within_limits(r->ttl);
     c->left_s = r->remaining > 0 && r->remaining < c->ttl_s ? r->remaining : 0;
-    if (door_client(call)->privileged)
+    if (api_client(call)->privileged)
         task_await_newest(&c->task, set_newest);
     else
         task_fail(&c->task, QE_ACCES);
@@ -186,7 +186,8 @@ static void revoked(struct task *task)
         submit_revoke(c);
         return;
     }
-    if (task->err == QE_STALE && lease_find(task->door, c->number, &lease, &task->rev) == QE_NODATA)
+    if (task->err == QE_STALE &&
+        lease_find(task->server, c->number, &lease, &task->rev) == QE_NODATA)
         task->err = c->ending ? 0 : QE_NODATA;
     reply(c, task->rev);
 }
@@ -194,9 +195,9 @@ static void revoked(struct task *task)
 static void revoke_newest(struct task *task)
 {
     struct lease_call *c = (struct lease_call *)task;
-    int err = task->err ? task->err : lease_find(task->door, c->number, &c->lease, &task->rev);
+    int err = task->err ? task->err : lease_find(task->server, c->number, &c->lease, &task->rev);
 
-    if (!err && !lease_is_of(&c->lease, door_client(task->call)))
+    if (!err && !lease_is_of(&c->lease, api_client(task->call)))
         err = QE_ACCES;
     if (err)
         task_fail(task, err);
@@ -239,7 +240,7 @@ static bool list_key(void *data, uint64_t ino)
 {
     struct lease_page *p = data;
     struct buf key = {0};
-    const struct store_user user = user_of(door_client(p->c->task.call));
+    const struct store_user user = user_of(api_client(p->c->task.call));
     int err = store_kv_may_name(p->reader, &user, ino);
 
     if (!err)
@@ -319,8 +320,8 @@ static int list_leases(struct task *task, struct store_reader *reader)
 
 static void leases_newest(struct task *task)
 {
-    task->rev = keys_revision(task->door);
-    if (!task->err && !keys_are_on(task->door))
+    task->rev = keys_revision(task->server);
+    if (!task->err && !keys_are_on(task->server))
         task->err = KEYS_OFF;
     if (task->err)
         listed(task);
@@ -348,7 +349,7 @@ static void counted(struct task *task)
     encode_number(&c->out, 2, c->number);
     encode_number(&c->out, 3, gone ? -1 : task->rev / SECOND);
     encode_number(&c->out, 4, gone ? 0 : c->lease.ttl_ns / SECOND);
-    task->rev = keys_revision(task->door);
+    task->rev = keys_revision(task->server);
     if (gone)
         task->err = 0;
     if (gone || task->err || !c->with_keys)
@@ -362,13 +363,13 @@ static void count_newest(struct task *task)
     struct lease_call *c = (struct lease_call *)task;
 
     if (!task->err)
-        task->err = lease_find(task->door, c->number, &c->lease, &task->rev);
-    if (!task->err && c->with_keys && !lease_is_of(&c->lease, door_client(task->call)))
+        task->err = lease_find(task->server, c->number, &c->lease, &task->rev);
+    if (!task->err && c->with_keys && !lease_is_of(&c->lease, api_client(task->call)))
         task->err = QE_ACCES;
     if (task->err)
         counted(task);
     else
-        replica_lease_remaining(task->door->replica, task_request(task, counted), c->lease.id);
+        replica_lease_remaining(task->server->replica, task_request(task, counted), c->lease.id);
 }
 
 static void call_time_to_live(struct rpc_call *call, const ProtobufCMessage *message)

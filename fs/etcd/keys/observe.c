@@ -21,7 +21,7 @@ static void look_soon(struct task *task)
 static int read_leader(struct observer *o, struct encoder *out)
 {
     struct task *task = &o->q.task;
-    struct store_reader *reader = task->door->reader;
+    struct store_reader *reader = task->server->reader;
     struct store_kv_span span;
     struct store_kv leader;
     int err = keys_read_begin(reader, &span);
@@ -35,7 +35,7 @@ static int read_leader(struct observer *o, struct encoder *out)
         (leader.create_rev != o->told_create || leader.mod_rev != o->told_rev)) {
         o->told_create = leader.create_rev;
         o->told_rev = leader.mod_rev;
-        encode_header(out, task->door, task->rev);
+        encode_header(out, task->server, task->rev);
         encode_kv(out, 2, &leader, reader);
     }
     store_read_end(reader);
@@ -61,7 +61,7 @@ static void look(struct task *task)
         err = read_leader(o, &e);
     if (err == QE_AGAIN)
         return;
-    keys_spend(task->door, 1 + (int64_t)(e.bytes.len / BYTES_A_ROW));
+    keys_spend(task->server, 1 + (int64_t)(e.bytes.len / BYTES_A_ROW));
     if (!err && !o->follows && e.bytes.len == 0)
         err = KEYS_NOBODY_LEADS;
     if (err || !o->follows) {

@@ -29,7 +29,7 @@ void *queue_for_call(struct rpc_call *call, size_t size, ProtobufCBinaryData nam
         return NULL;
     }
     q->roster =
-        roster_ref(q->task.door, &(struct store_range){bytes_in(&q->prefix), bytes_in(&q->end)});
+        roster_ref(q->task.server, &(struct store_range){bytes_in(&q->prefix), bytes_in(&q->end)});
     if (q->roster)
         return q;
     queue_finish(q, QE_NOMEM, NULL);
@@ -42,7 +42,7 @@ void queue_finish(struct queue_call *q, int err, struct buf *answer)
     struct rpc_call *call = q->task.call;
 
     if (err)
-        rpc_finish(call, RPC_UNKNOWN, rpc_error_of(q->task.door, err).text);
+        rpc_finish(call, RPC_UNKNOWN, rpc_error_of(q->task.server, err).text);
     else if (answer)
         rpc_reply_encoded(call, answer);
     else
@@ -86,9 +86,9 @@ static int find_in_store(struct queue_call *q, int64_t rev, struct store_kv *out
     int err;
 
     *out = (struct store_kv){0};
-    err =
-        store_kv_range(q->task.door->reader, &view, &range, (struct store_bytes){0}, consider, &f);
-    keys_spend(q->task.door, SHORT_ROWS - view.rows_left);
+    err = store_kv_range(q->task.server->reader, &view, &range, (struct store_bytes){0}, consider,
+                         &f);
+    keys_spend(q->task.server, SHORT_ROWS - view.rows_left);
     return err;
 }
 
@@ -111,8 +111,8 @@ static int find_in_roster(struct queue_call *q, const struct store_kv_span *span
     int err = roster_revision(q->roster) ? 0 : QE_NOENT;
 
     if (!err) {
-        keys_spend(q->task.door, rows_of_rights(&q->search.user, range.key));
-        err = store_kv_may_watch(q->task.door->reader, &q->search.user, &range);
+        keys_spend(q->task.server, rows_of_rights(&q->search.user, range.key));
+        err = store_kv_may_watch(q->task.server->reader, &q->search.user, &range);
     }
     if (!err)
         err = roster_find(q->roster, &q->task, span, &q->search, out);
@@ -133,7 +133,7 @@ int queue_find(struct queue_call *q, const struct store_kv_span *span, int64_t *
 {
     int err;
 
-    q->search.user = user_of(door_client(q->task.call));
+    q->search.user = user_of(api_client(q->task.call));
     q->search.before = before;
     if (!q->asked_rev)
         q->asked_rev = span->rev;
@@ -165,7 +165,7 @@ static int consider_event(void *data, const struct store_kv_event *e)
 {
     struct recent_search *r = data;
     struct queue_call *q = r->finding.q;
-    const struct store_user user = user_of(door_client(q->task.call));
+    const struct store_user user = user_of(api_client(q->task.call));
     const struct store_range range = queue_range(q);
     struct store_kv_event seen = *e;
 
@@ -176,7 +176,7 @@ static int consider_event(void *data, const struct store_kv_event *e)
     if (rows_of_rights(&user, e->now.key) > r->rows_left)
         return STORE_KV_STOP;
     r->rows_left -= rows_of_rights(&user, e->now.key);
-    if (store_kv_event_for(q->task.door->reader, &user, &range, &seen))
+    if (store_kv_event_for(q->task.server->reader, &user, &range, &seen))
         return 0;
     return consider(&r->finding, &seen.now);
 }
@@ -193,7 +193,7 @@ static int note_if_same(void *data, const struct store_kv *kv)
 int queue_find_recent(struct queue_call *q, const struct store_kv_span *span, int64_t create_rev,
                       struct store_kv *out)
 {
-    struct store_reader *reader = q->task.door->reader;
+    struct store_reader *reader = q->task.server->reader;
     struct store_kv_view view = {.rev = span->rev, .rows_left = LOOP_ROWS};
     struct recent_search r = {{q, create_rev, out}, RECENT_EVENTS, LOOP_ROWS};
     const int64_t first =
@@ -202,7 +202,7 @@ int queue_find_recent(struct queue_call *q, const struct store_kv_span *span, in
 
     *out = (struct store_kv){0};
     err = store_kv_events(reader, store_kv_position(first), consider_event, &r);
-    keys_spend(q->task.door, RECENT_EVENTS - r.events_left + LOOP_ROWS - r.rows_left);
+    keys_spend(q->task.server, RECENT_EVENTS - r.events_left + LOOP_ROWS - r.rows_left);
     if (err || !out->seq)
         return err;
     out->key = bytes_in(&q->found);
@@ -217,7 +217,7 @@ static void wake(struct queue_call *q, int err, int64_t rev)
 {
     struct replica_request *request = task_request(&q->task, q->woken);
 
-    watcher_stop(q->task.door->keyspace->watchers, &q->watcher);
+    watcher_stop(q->task.server->keyspace->watchers, &q->watcher);
     request->cb(request, err, rev, 0);
 }
 
@@ -230,7 +230,7 @@ static bool has_room(struct watcher *w)
 static void on_events(struct watcher *w, int64_t rev, struct store_bytes events)
 {
     (void)events;
-    wake(DOOR_OWNER(w, struct queue_call, watcher), 0, rev);
+    wake(API_OWNER(w, struct queue_call, watcher), 0, rev);
 }
 
 static void on_failed(struct watcher *w, int err, int64_t floor)
@@ -238,22 +238,22 @@ static void on_failed(struct watcher *w, int err, int64_t floor)
     const bool looks_anew = err == QE_COMPACTED || err == QE_PERM;
 
     (void)floor;
-    wake(DOOR_OWNER(w, struct queue_call, watcher), looks_anew ? 0 : err, 0);
+    wake(API_OWNER(w, struct queue_call, watcher), looks_anew ? 0 : err, 0);
 }
 
 void queue_await(struct queue_call *q, struct store_range range, int64_t rev, task_cb woken)
 {
     static const struct watcher_hooks hooks = {has_room, on_events, on_failed, NULL};
-    struct door *door = q->task.door;
+    struct api_server *server = q->task.server;
     int err;
 
     q->woken = woken;
     q->watcher = (struct watcher){.hooks = &hooks,
                                   .range = range,
-                                  .user = user_of(door_client(q->task.call)),
+                                  .user = user_of(api_client(q->task.call)),
                                   .next_rev = rev + 1,
                                   .one_revision = true};
-    err = watcher_start(door->keyspace->watchers, &q->watcher, rev);
+    err = watcher_start(server->keyspace->watchers, &q->watcher, rev);
     if (err)
         wake(q, err, 0);
 }

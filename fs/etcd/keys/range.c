@@ -94,7 +94,7 @@ static int check_length(struct txn_answer *a, const struct store_range *range)
 static int list_in_order(struct range_listing *l, const struct store_range *range, int64_t rev)
 {
     struct txn_answer *a = l->a;
-    struct list_memo *memo = a->task->door->keyspace->memo;
+    struct list_memo *memo = a->task->server->keyspace->memo;
     struct list_name name = {rev ? rev : a->base, *range, a->user};
     const bool is_page = l->limit < INT64_MAX && range->end.len && !a->wrote &&
                          !has_filters(l->request) && !l->request->count_only;

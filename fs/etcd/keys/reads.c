@@ -14,16 +14,16 @@ enum {
 
 bool task_is_abandoned(const struct task *task)
 {
-    return task->call ? rpc_is_canceled(task->call) : atomic_load(&task->door->closing);
+    return task->call ? rpc_is_canceled(task->call) : atomic_load(&task->server->closing);
 }
 
 /* ---- Short reads ---- */
 
-void keys_spend(struct door *door, int64_t rows)
+void keys_spend(struct api_server *server, int64_t rows)
 {
-    door->keyspace->rows_spent += rows;
-    if (door->keyspace->rows_spent >= TURN_ROWS)
-        door->is_busy = true;
+    server->keyspace->rows_spent += rows;
+    if (server->keyspace->rows_spent >= TURN_ROWS)
+        server->is_busy = true;
 }
 
 int64_t rows_of_rights(const struct store_user *user, struct store_bytes key)
@@ -45,13 +45,13 @@ int64_t rows_of_rights(const struct store_user *user, struct store_bytes key)
 void task_defer(struct task *task, task_cb then)
 {
     task->then = then;
-    DL_APPEND2(task->door->keyspace->deferred, task, prev_read, next_read);
-    task->door->n_waiting_tasks++;
+    DL_APPEND2(task->server->keyspace->deferred, task, prev_read, next_read);
+    task->server->n_waiting_tasks++;
 }
 
 void task_read_short(struct task *task, task_cb then)
 {
-    if (task->door->is_busy)
+    if (task->server->is_busy)
         task_defer(task, then);
     else
         then(task);
@@ -63,7 +63,7 @@ static void run_deferred(struct keyspace *ks)
         struct task *task = ks->deferred;
 
         DL_DELETE2(ks->deferred, task, prev_read, next_read);
-        task->door->n_waiting_tasks--;
+        task->server->n_waiting_tasks--;
         ks->rows_spent++;
         task->then(task);
     }
@@ -71,19 +71,19 @@ static void run_deferred(struct keyspace *ks)
 
 /* ---- Long reads ---- */
 
-static void read_on_worker(struct door_job *job, struct store_reader *reader)
+static void read_on_worker(struct api_job *job, struct store_reader *reader)
 {
-    struct task *task = DOOR_OWNER(job, struct task, job);
+    struct task *task = API_OWNER(job, struct task, job);
 
     task->err = task->read(task, reader);
 }
 
-static void long_read_done(struct door_job *job)
+static void long_read_done(struct api_job *job)
 {
-    struct task *task = DOOR_OWNER(job, struct task, job);
+    struct task *task = API_OWNER(job, struct task, job);
 
-    task->door->keyspace->n_long_reads--;
-    task->door->n_waiting_tasks--;
+    task->server->keyspace->n_long_reads--;
+    task->server->n_waiting_tasks--;
     task->then(task);
 }
 
@@ -91,39 +91,39 @@ void task_read_long(struct task *task, task_read_cb read, task_cb then)
 {
     task->read = read;
     task->then = then;
-    DL_APPEND2(task->door->keyspace->long_reads, task, prev_read, next_read);
-    task->door->n_waiting_tasks++;
+    DL_APPEND2(task->server->keyspace->long_reads, task, prev_read, next_read);
+    task->server->n_waiting_tasks++;
 }
 
-static void start_long_reads(struct door *door)
+static void start_long_reads(struct api_server *server)
 {
-    struct keyspace *ks = door->keyspace;
+    struct keyspace *ks = server->keyspace;
 
     while (ks->long_reads && ks->n_long_reads < LONG_READS_MAX) {
         struct task *task = ks->long_reads;
         const bool is_abandoned = task_is_abandoned(task);
 
-        if (!is_abandoned && rpc_unsent_all(door) > DOOR_UNSENT_MAX)
+        if (!is_abandoned && rpc_unsent_all(server) > API_UNSENT_MAX)
             break;
         DL_DELETE2(ks->long_reads, task, prev_read, next_read);
         ks->n_long_reads++;
-        task->job = (struct door_job){.run = read_on_worker, .done = long_read_done};
+        task->job = (struct api_job){.run = read_on_worker, .done = long_read_done};
         task->err = QE_INTR;
         if (is_abandoned)
             long_read_done(&task->job);
         else
-            door_work(door, &task->job);
+            api_work(server, &task->job);
     }
 }
 
-void reads_turn_ends(struct door *door)
+void reads_turn_ends(struct api_server *server)
 {
-    struct keyspace *ks = door->keyspace;
+    struct keyspace *ks = server->keyspace;
 
     run_deferred(ks);
-    start_long_reads(door);
+    start_long_reads(server);
     ks->rows_spent = 0;
-    door->is_busy = ks->deferred != NULL;
-    if (door->is_busy)
-        door_loop_wake(door->loop);
+    server->is_busy = ks->deferred != NULL;
+    if (server->is_busy)
+        api_loop_wake(server->loop);
 }

@@ -53,26 +53,26 @@ static void listing_fini(struct roster_listing *l)
 
 static void forget_keys(struct roster *roster)
 {
-    roster->task.door->keyspace->roster_bytes -= listing_bytes(&roster->now);
+    roster->task.server->keyspace->roster_bytes -= listing_bytes(&roster->now);
     listing_fini(&roster->now);
 }
 
-struct roster *roster_ref(struct door *door, const struct store_range *queue)
+struct roster *roster_ref(struct api_server *server, const struct store_range *queue)
 {
     const size_t len = queue->key.len;
     struct roster *roster;
 
-    HASH_FIND(hh, door->keyspace->rosters, queue->key.data, len, roster);
+    HASH_FIND(hh, server->keyspace->rosters, queue->key.data, len, roster);
     if (!roster) {
         roster = calloc(1, sizeof *roster + len + queue->end.len);
         if (!roster)
             return NULL;
-        roster->task.door = door;
+        roster->task.server = server;
         memcpy(roster->bytes, queue->key.data, len);
         memcpy(roster->bytes + len, queue->end.data, queue->end.len);
         roster->queue =
             (struct store_range){{roster->bytes, len}, {roster->bytes + len, queue->end.len}};
-        HASH_ADD_KEYPTR(hh, door->keyspace->rosters, roster->bytes, len, roster);
+        HASH_ADD_KEYPTR(hh, server->keyspace->rosters, roster->bytes, len, roster);
         if (!roster->hh.tbl) {
             free(roster);
             return NULL;
@@ -87,7 +87,7 @@ void roster_unref(struct roster *roster)
     if (!roster || --roster->n_refs)
         return;
     assert(!roster->waiting);
-    HASH_DEL(roster->task.door->keyspace->rosters, roster);
+    HASH_DEL(roster->task.server->keyspace->rosters, roster);
     forget_keys(roster);
     free(roster);
 }
@@ -174,7 +174,7 @@ static int read_queue(struct task *task, struct store_reader *reader)
 static void renewed(struct task *task)
 {
     struct roster *roster = (struct roster *)task;
-    struct keyspace *ks = task->door->keyspace;
+    struct keyspace *ks = task->server->keyspace;
     int err = task->err;
 
     task_keep_nothing(task);
@@ -228,7 +228,7 @@ static int note_if_same(void *data, const struct store_kv *kv)
 static int look_up(struct roster *roster, struct store_kv_view *view, size_t i,
                    struct store_kv *out)
 {
-    struct store_reader *reader = roster->task.door->reader;
+    struct store_reader *reader = roster->task.server->reader;
     struct roster_place *place = &roster->now.places[i];
     struct roster_lookup lookup = {
         {roster->now.keys.data + place->key_at, place->key_len}, place->create_rev, out};
@@ -319,7 +319,7 @@ int roster_find(struct roster *roster, struct task *task, const struct store_kv_
             err = QE_AGAIN;
         }
     }
-    keys_spend(task->door, rows);
+    keys_spend(task->server, rows);
     if (err != QE_AGAIN)
         search->passed = 0;
     return err;

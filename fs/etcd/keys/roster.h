@@ -14,7 +14,7 @@
 struct roster;
 
 /* NULL: out of memory. */
-struct roster *roster_ref(struct door *door, const struct store_range *queue);
+struct roster *roster_ref(struct api_server *server, const struct store_range *queue);
 void roster_unref(struct roster *roster); /* accepts NULL */
 
 struct roster_search { /* all zeros at first, but for the first two */

@@ -113,7 +113,7 @@ static int scan_log(struct watchers *all, int64_t *rows_left)
 
     if (round->is_closed || round->last_rev >= all->rev)
         return 0;
-    err = store_kv_events(all->door->reader, round->position, scan_event, &scan);
+    err = store_kv_events(all->server->reader, round->position, scan_event, &scan);
     *rows_left = scan.rows_left;
     if (err || scan.is_paused)
         return err ? err : QE_AGAIN;
@@ -160,7 +160,7 @@ static int find_regrants(struct watchers *all, const struct store_kv_span *span,
 
     if (round->regrants_position < first)
         round->regrants_position = first;
-    return store_kv_regrants(all->door->reader, &round->regrants_position, round->last_rev,
+    return store_kv_regrants(all->server->reader, &round->regrants_position, round->last_rev,
                              rows_left, note_regrant, round);
 }
 

@@ -38,8 +38,8 @@ struct doomed {
 
 struct dir_sweep {
     struct task task;
-    struct door_timer timer;
-    struct door_job job;
+    struct api_timer timer;
+    struct api_job job;
     atomic_bool stopped;
     int64_t swept_ns;       /* when the last sweep began */
     int64_t lowest_surplus; /* of directories over files, since then */
@@ -65,8 +65,8 @@ static void rest(struct dir_sweep *s)
     s->n_empty = s->n_doomed = s->cap_doomed = 0;
     s->empty_bytes = 0;
     if (!s->stopped)
-        door_timer_start(s->task.door->loop, &s->timer,
-                         hurried() || s->goes_on ? HURRIED_MS : TICK_MS);
+        api_timer_start(s->task.server->loop, &s->timer,
+                        hurried() || s->goes_on ? HURRIED_MS : TICK_MS);
 }
 
 /* ---- Looking, on a worker ---- */
@@ -106,9 +106,9 @@ static int note_dir(void *data, const struct store_kv_dir *dir)
 }
 
 /* After an error it has seen fewer directories, which does no harm. */
-static void look(struct door_job *job, struct store_reader *reader)
+static void look(struct api_job *job, struct store_reader *reader)
 {
-    struct dir_sweep *s = DOOR_OWNER(job, struct dir_sweep, job);
+    struct dir_sweep *s = API_OWNER(job, struct dir_sweep, job);
     uint64_t after = 0;
     int err = 0;
 
@@ -163,13 +163,13 @@ static int64_t bytes_allowed(const struct store_glance *glance)
     return glance->quota / QUOTA_PARTS < BYTES_MAX ? glance->quota / QUOTA_PARTS : BYTES_MAX;
 }
 
-static void looked(struct door_job *job)
+static void looked(struct api_job *job)
 {
-    struct dir_sweep *s = DOOR_OWNER(job, struct dir_sweep, job);
+    struct dir_sweep *s = API_OWNER(job, struct dir_sweep, job);
     struct store_glance glance;
     size_t n_due = 0;
 
-    replica_glance(s->task.door->replica, &glance);
+    replica_glance(s->task.server->replica, &glance);
     while (s->n_empty > TOLERATED && n_due < s->n_doomed &&
            s->doomed[n_due].mtime_ns <= s->empty_before_ns)
         n_due++;
@@ -185,12 +185,12 @@ static void looked(struct door_job *job)
 /* A directory that becomes empty raises the surplus by one. */
 static bool is_due(struct dir_sweep *s)
 {
-    const int64_t now_ns = door_loop_now(s->task.door->loop);
+    const int64_t now_ns = api_loop_now(s->task.server->loop);
     struct store_glance glance;
     int64_t surplus;
     bool due;
 
-    replica_glance(s->task.door->replica, &glance);
+    replica_glance(s->task.server->replica, &glance);
     surplus = glance.n_dirs - glance.n_files;
     due =
         hurried() || s->goes_on || now_ns - s->swept_ns >= PERIOD_MS / 1000 * SECOND ||
@@ -203,37 +203,37 @@ static bool is_due(struct dir_sweep *s)
     return due;
 }
 
-static void begin(struct door_timer *timer)
+static void begin(struct api_timer *timer)
 {
-    struct dir_sweep *s = DOOR_OWNER(timer, struct dir_sweep, timer);
+    struct dir_sweep *s = API_OWNER(timer, struct dir_sweep, timer);
 
     /* A reader that has never written gets no session for this. */
-    if (!is_due(s) || !keys_are_on(s->task.door) || !replica_session(s->task.door->replica)) {
+    if (!is_due(s) || !keys_are_on(s->task.server) || !replica_session(s->task.server->replica)) {
         rest(s);
         return;
     }
     s->empty_before_ns = clock_realtime_ns() - (hurried() ? 0 : EMPTY_FOR_S * SECOND);
-    s->job = (struct door_job){.run = look, .done = looked};
-    door_work(s->task.door, &s->job);
+    s->job = (struct api_job){.run = look, .done = looked};
+    api_work(s->task.server, &s->job);
 }
 
-int sweep_open(struct door *door)
+int sweep_open(struct api_server *server)
 {
     struct dir_sweep *s = calloc(1, sizeof *s);
 
     if (!s)
         return QE_NOMEM;
-    s->task.door = door;
+    s->task.server = server;
     s->timer.fire = begin;
-    s->swept_ns = door_loop_now(door->loop);
-    s->stopped = door->read_only;
-    door->keyspace->sweep = s;
+    s->swept_ns = api_loop_now(server->loop);
+    s->stopped = server->read_only;
+    server->keyspace->sweep = s;
     rest(s);
     return 0;
 }
 
-void sweep_stop(struct door *door)
+void sweep_stop(struct api_server *server)
 {
-    door->keyspace->sweep->stopped = true;
-    door_timer_stop(door->loop, &door->keyspace->sweep->timer);
+    server->keyspace->sweep->stopped = true;
+    api_timer_stop(server->loop, &server->keyspace->sweep->timer);
 }

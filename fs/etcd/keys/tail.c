@@ -256,7 +256,7 @@ static int take_event(void *data, const struct store_kv_event *e)
 int tail_read(struct watchers *all, const struct store_kv_span *span)
 {
     struct tail t = {
-        .all = all, .reader = all->door->reader, .rows_left = ROWS_A_TURN, .at_end = true};
+        .all = all, .reader = all->server->reader, .rows_left = ROWS_A_TURN, .at_end = true};
     int err = store_kv_events(t.reader, resume(&t), take_event, &t);
 
     end_revision(&t, !err);

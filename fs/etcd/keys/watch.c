@@ -86,8 +86,8 @@ static void send_long_events(struct watcher *w, int64_t rev, struct buf *events)
 static void watcher_failed(struct watcher *w, int err, int64_t floor)
 {
     struct stream_watcher *sw = (struct stream_watcher *)w;
-    struct door *door = rpc_door(sw->stream->call);
-    struct watch_response r = {.rev = keys_revision(door), .id = sw->id, .canceled = true};
+    struct api_server *server = rpc_server(sw->stream->call);
+    struct watch_response r = {.rev = keys_revision(server), .id = sw->id, .canceled = true};
 
     /* Clients know what to do after a compaction: they list anew. Some clients of JSON ignore
      * `canceled`, and do so only when their stream ends. */
@@ -98,7 +98,7 @@ static void watcher_failed(struct watcher *w, int err, int64_t floor)
     else if (err == KEYS_OFF) /* the client lists anew, and is told why that fails */
         r.compact_revision = r.rev + 1;
     else
-        r.reason = rpc_error_of(door, err).text;
+        r.reason = rpc_error_of(server, err).text;
     respond(sw->stream, &r);
     forget(sw);
 }
@@ -137,7 +137,7 @@ static struct stream_watcher *watcher_new(struct watch_stream *s,
     w->hooks = &hooks;
     w->range = (struct store_range){{sw->range_bytes, key_len},
                                     {sw->range_bytes + key_len, r->range_end.len}};
-    w->user = user_of(door_client(s->call));
+    w->user = user_of(api_client(s->call));
     w->with_old = r->prev_kv;
     for (size_t i = 0; i < r->n_filters; i++) {
         w->no_puts |= r->filters[i] == ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT;
@@ -149,27 +149,27 @@ static struct stream_watcher *watcher_new(struct watch_stream *s,
 /* NULL: the watcher has its id, and is in the stream's table. */
 static const char *admit(struct watch_stream *s, struct stream_watcher *sw)
 {
-    struct door *door = rpc_door(s->call);
+    struct api_server *server = rpc_server(s->call);
     const struct watcher *w = &sw->watcher;
     int err;
 
-    if (!door_may_read(s->call, &w->range))
+    if (!api_may_read(s->call, &w->range))
         return TEXT_DENIED;
     if (!store_range_has(&w->range, w->range.key))
         return "mvcc: watcher range is empty";
     if (sw->id && (sw->id == NO_WATCH || find(s, sw->id)))
         return "mvcc: duplicate watch ID provided on the WatchStream";
-    keys_spend(door, rows_of_rights(&w->user, w->range.key));
-    err = store_kv_may_watch(door->reader, &w->user, &w->range);
+    keys_spend(server, rows_of_rights(&w->user, w->range.key));
+    err = store_kv_may_watch(server->reader, &w->user, &w->range);
     if (err)
-        return rpc_error_of(door, err).text;
+        return rpc_error_of(server, err).text;
     if (sw->id == 0) {
         while (find(s, s->next_id))
             s->next_id++;
         sw->id = s->next_id++;
     }
     HASH_ADD(hh, s->watchers, id, sizeof sw->id, sw);
-    return sw->hh.tbl ? NULL : rpc_error_of(door, QE_NOMEM).text;
+    return sw->hh.tbl ? NULL : rpc_error_of(server, QE_NOMEM).text;
 }
 
 struct early_events {
@@ -205,7 +205,7 @@ static void start(struct stream_watcher *sw, const struct store_kv_span *span)
     int err;
 
     w->next_rev = sw->start ? sw->start : span->rev + 1;
-    if (w->next_rev == 1 && has_all_events(rpc_door(sw->stream->call)->reader, span))
+    if (w->next_rev == 1 && has_all_events(rpc_server(sw->stream->call)->reader, span))
         w->next_rev = span->floor;
     if (w->next_rev < span->floor)
         err = QE_COMPACTED;
@@ -217,7 +217,7 @@ static void start(struct stream_watcher *sw, const struct store_kv_span *span)
 
 static int create(struct watch_stream *s, const Etcdserverpb__WatchCreateRequest *request)
 {
-    struct store_reader *reader = rpc_door(s->call)->reader;
+    struct store_reader *reader = rpc_server(s->call)->reader;
     struct watch_response r = {.created = true};
     struct store_kv_span span;
     struct stream_watcher *sw = watcher_new(s, request);
@@ -248,18 +248,18 @@ static void cancel(struct watch_stream *s, int64_t id)
         return;
     forget(sw);
     respond(s, &(struct watch_response){
-                   .rev = keys_revision(rpc_door(s->call)), .id = id, .canceled = true});
+                   .rev = keys_revision(rpc_server(s->call)), .id = id, .canceled = true});
 }
 
-void watch_check_rights(struct door *door)
+void watch_check_rights(struct api_server *server)
 {
-    for (struct watch_stream *s = door->keyspace->streams; s; s = s->next) {
+    for (struct watch_stream *s = server->keyspace->streams; s; s = s->next) {
         struct watch_response r = {
-            .rev = keys_revision(door), .canceled = true, .reason = TEXT_DENIED};
+            .rev = keys_revision(server), .canceled = true, .reason = TEXT_DENIED};
         struct stream_watcher *sw, *next;
 
         HASH_ITER(hh, s->watchers, sw, next) {
-            if (door_may_read(s->call, &sw->watcher.range))
+            if (api_may_read(s->call, &sw->watcher.range))
                 continue;
             r.id = sw->id;
             respond(s, &r);
@@ -295,9 +295,9 @@ static void report_progress(struct watch_stream *s)
             s, &(struct watch_response){.rev = watchers_revision(s->ks->watchers), .id = NO_WATCH});
 }
 
-void watch_report_progress(struct door *door)
+void watch_report_progress(struct api_server *server)
 {
-    struct keyspace *ks = door->keyspace;
+    struct keyspace *ks = server->keyspace;
 
     for (struct watch_stream *s = ks->streams; s && ks->n_progress_wanted; s = s->next)
         if (s->progress_wanted)
@@ -316,7 +316,7 @@ static void end_stream(struct watch_stream *s, int err)
     want_progress(s, false);
     DL_DELETE(ks->streams, s);
     if (!ks->streams)
-        door_timer_stop(rpc_door(s->call)->loop, &ks->streams_tick);
+        api_timer_stop(rpc_server(s->call)->loop, &ks->streams_tick);
     rpc_fail(s->call, err);
     free(s);
 }
@@ -346,20 +346,20 @@ static void tick_stream(struct watch_stream *s)
         end_stream(s, s->broken ? QE_NOMEM : QE_COMPACTED);
 }
 
-static void tick(struct door_timer *timer)
+static void tick(struct api_timer *timer)
 {
-    struct keyspace *ks = DOOR_OWNER(timer, struct keyspace, streams_tick);
+    struct keyspace *ks = API_OWNER(timer, struct keyspace, streams_tick);
     struct watch_stream *s, *next;
 
-    door_timer_start(rpc_door(ks->streams->call)->loop, timer, TICK_MS);
+    api_timer_start(rpc_server(ks->streams->call)->loop, timer, TICK_MS);
     DL_FOREACH_SAFE(ks->streams, s, next)
         tick_stream(s);
 }
 
 static struct watch_stream *stream_new(struct rpc_call *call)
 {
-    struct door *door = rpc_door(call);
-    struct keyspace *ks = door->keyspace;
+    struct api_server *server = rpc_server(call);
+    struct keyspace *ks = server->keyspace;
     struct watch_stream *s = calloc(1, sizeof *s);
 
     if (!s)
@@ -368,7 +368,7 @@ static struct watch_stream *stream_new(struct rpc_call *call)
     s->ks = ks;
     if (!ks->streams) {
         ks->streams_tick.fire = tick;
-        door_timer_start(door->loop, &ks->streams_tick, TICK_MS);
+        api_timer_start(server->loop, &ks->streams_tick, TICK_MS);
     }
     DL_APPEND(ks->streams, s);
     rpc_set_data(call, s);

@@ -8,9 +8,10 @@
 enum { HEAD_BYTES = 96 }; /* as a rule, a response has fewer besides its events */
 
 /* All fields but the events and `fragment`. */
-static void encode_head(struct encoder *e, struct door *door, const struct watch_response *r)
+static void encode_head(struct encoder *e, struct api_server *server,
+                        const struct watch_response *r)
 {
-    encode_header(e, door, r->rev);
+    encode_header(e, server, r->rev);
     encode_number(e, 2, r->id);
     encode_number(e, 3, r->created);
     encode_number(e, 4, r->canceled);
@@ -49,7 +50,7 @@ int watch_response_send(struct rpc_call *call, const struct watch_response *resp
         const size_t len = response->in_fragments && events.len ? fragment_len(events) : events.len;
 
         e.err = buf_reserve(&e.bytes, HEAD_BYTES + len);
-        encode_head(&e, rpc_door(call), response);
+        encode_head(&e, rpc_server(call), response);
         encode_events(&e, &events, len);
         if (!e.err)
             rpc_send_encoded(call, &e.bytes);
@@ -70,7 +71,7 @@ struct long_response {
 /* The fields of a message may have any order. So a whole response needs no copy of its events. */
 static int next_message(struct rpc_series *series, struct buf *message)
 {
-    struct long_response *r = DOOR_OWNER(series, struct long_response, series);
+    struct long_response *r = API_OWNER(series, struct long_response, series);
     struct encoder e = {0};
 
     if (r->unsent.len == 0)
@@ -88,7 +89,7 @@ static int next_message(struct rpc_series *series, struct buf *message)
 
 static void free_response(struct rpc_series *series)
 {
-    struct long_response *r = DOOR_OWNER(series, struct long_response, series);
+    struct long_response *r = API_OWNER(series, struct long_response, series);
 
     buf_fini(&r->head);
     buf_fini(&r->events);
@@ -103,7 +104,7 @@ int watch_response_send_long(struct rpc_call *call, const struct watch_response 
 
     if (!r)
         return QE_NOMEM;
-    encode_head(&head, rpc_door(call), response);
+    encode_head(&head, rpc_server(call), response);
     *r = (struct long_response){.series = {events->len, next_message, free_response},
                                 .head = head.bytes,
                                 .unsent = bytes_in(events),

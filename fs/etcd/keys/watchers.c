@@ -70,7 +70,7 @@ void watcher_resume(struct watchers *all, struct watcher *w)
     if (w->state != WATCHER_STALLED)
         return;
     watcher_make_behind(all, w, true);
-    door_loop_wake(all->door->loop);
+    api_loop_wake(all->server->loop);
 }
 
 int watcher_start(struct watchers *all, struct watcher *w, int64_t newest)
@@ -90,7 +90,7 @@ int watcher_start(struct watchers *all, struct watcher *w, int64_t newest)
     else if (watcher_make_current(all, w))
         return QE_NOMEM;
     if (all->n++ == 0)
-        door_timer_start(all->door->loop, &all->tick, TICK_MS);
+        api_timer_start(all->server->loop, &all->tick, TICK_MS);
     all->range_bytes += bytes;
     all->n_restricted += w->user.uid != 0;
     watchers_refresh(all);
@@ -105,8 +105,8 @@ void watcher_stop(struct watchers *all, struct watcher *w)
     all->range_bytes -= w->range.key.len + w->range.end.len;
     all->n_restricted -= w->user.uid != 0;
     if (--all->n == 0) {
-        door_timer_stop(all->door->loop, &all->tick);
-        all->door->keyspace->keep_may_rise = true;
+        api_timer_stop(all->server->loop, &all->tick);
+        all->server->keyspace->keep_may_rise = true;
     }
 }
 
@@ -124,9 +124,9 @@ int watcher_sees(struct watchers *all, const struct watcher *w, struct store_kv_
     if (e->now.mod_rev < w->next_rev || !store_range_has(&w->range, e->now.key))
         return QE_NOENT;
     *rows_left -= rows_of_rights(&w->user, e->now.key);
-    err = store_kv_event_for(all->door->reader, &w->user, &w->range, e);
+    err = store_kv_event_for(all->server->reader, &w->user, &w->range, e);
     if (err == QE_NOENT || err == QE_PERM)
-        keys_tell_left_out(all->door, w->user.uid, e->now.key);
+        keys_tell_left_out(all->server, w->user.uid, e->now.key);
     return !err && (e->now.seq ? w->no_puts : w->no_deletes) ? QE_NOENT : err;
 }
 
@@ -173,7 +173,7 @@ static int serve_current(struct watchers *all, const struct store_kv_span *span)
     if (all->regrants_position < store_kv_position(all->rev + 1))
         all->regrants_position = store_kv_position(all->rev + 1);
     if (all->n_restricted)
-        err = store_kv_regrants(all->door->reader, &all->regrants_position, span->rev, &rows_left,
+        err = store_kv_regrants(all->server->reader, &all->regrants_position, span->rev, &rows_left,
                                 refuse_regrant, NULL);
     if (err)
         return err == QE_AGAIN ? 0 : err;
@@ -187,7 +187,7 @@ static bool some_are_behind(const struct watchers *all)
 
 bool watchers_serve(struct watchers *all)
 {
-    struct store_reader *reader = all->door->reader;
+    struct store_reader *reader = all->server->reader;
     struct store_kv_span span;
     int err;
 
@@ -206,11 +206,11 @@ bool watchers_serve(struct watchers *all)
     }
     behind_serve(all, &span);
     store_read_end(reader);
-    all->door->keyspace->keep_may_rise = true;
+    all->server->keyspace->keep_may_rise = true;
     if (all->rev < span.rev)
         all->changed = true;
     if (all->rev < span.rev || some_are_behind(all))
-        door_loop_wake(all->door->loop);
+        api_loop_wake(all->server->loop);
     return all->rev >= span.rev;
 }
 
@@ -222,7 +222,7 @@ bool watchers_are_full(const struct watchers *all)
 void watchers_changed(struct watchers *all)
 {
     if (!atomic_exchange(&all->changed, true) && all->n)
-        door_loop_wake(all->door->loop);
+        api_loop_wake(all->server->loop);
 }
 
 void watchers_refresh(struct watchers *all)
@@ -240,23 +240,23 @@ int64_t watchers_keep(const struct watchers *all)
     return all->n ? all->rev : INT64_MAX;
 }
 
-static void tick(struct door_timer *timer)
+static void tick(struct api_timer *timer)
 {
-    struct watchers *all = DOOR_OWNER(timer, struct watchers, tick);
+    struct watchers *all = API_OWNER(timer, struct watchers, tick);
 
     watchers_refresh(all);
-    door_timer_start(all->door->loop, timer, TICK_MS);
+    api_timer_start(all->server->loop, timer, TICK_MS);
 }
 
-int watchers_open(struct door *door)
+int watchers_open(struct api_server *server)
 {
     struct watchers *all = calloc(1, sizeof *all);
 
     if (!all)
         return QE_NOMEM;
-    all->door = door;
+    all->server = server;
     all->tick.fire = tick;
-    door->keyspace->watchers = all;
+    server->keyspace->watchers = all;
     return 0;
 }
 

@@ -12,7 +12,8 @@ struct watcher;
 
 enum { LONG_EVENTS = 8 << 20 }; /* so many bytes take too long to copy on the loop */
 
-/* These run within a transaction of the door's reader. They may stop this watcher, but no other. */
+/* These run within a transaction of the server's reader. They may stop this watcher, but no other.
+ */
 struct watcher_hooks {
     /* Whether it takes events now. If not, it gets none until watcher_resume. */
     bool (*has_room)(struct watcher *w);
@@ -48,7 +49,7 @@ struct watcher {
     int64_t waits_since;         /* BEHIND, IN_ROUND: the number of a round */
 };
 
-int watchers_open(struct door *door);
+int watchers_open(struct api_server *server);
 void watchers_close(struct watchers *all);
 void watchers_changed(struct watchers *all); /* any thread */
 /* Reads what is new, and serves some that are behind. Once a turn. False: the current watchers have

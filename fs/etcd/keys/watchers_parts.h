@@ -31,14 +31,14 @@ struct round {                /* all zeros between two rounds */
 };
 
 struct watchers {
-    struct door *door;
+    struct api_server *server;
     atomic_bool changed; /* the store may have more than `rev` */
     atomic_size_t n;
     size_t n_restricted;       /* watchers of other users than root */
     int64_t regrants_position; /* up to here, no regrant concerns the current watchers */
     size_t range_bytes;        /* of all watchers */
     int64_t rev;               /* current watchers have all events up to here */
-    struct door_timer tick;
+    struct api_timer tick;
     struct interests current;
     struct {              /* of a revision that tail.c has read in part */
         int64_t position; /* where it goes on; 0: there is none */

@@ -17,8 +17,8 @@ struct groups {
 };
 
 struct group_lookup {
-    struct door_job job;
-    struct door *door;
+    struct api_job job;
+    struct api_server *server;
     struct identity *client;
     struct groups groups;
 };
@@ -156,32 +156,32 @@ int identity_of_setting(const struct who *who, const char *text, struct identity
     return *out ? 0 : QE_NOMEM;
 }
 
-static void lookup_run(struct door_job *job, struct store_reader *reader)
+static void lookup_run(struct api_job *job, struct store_reader *reader)
 {
-    struct group_lookup *lookup = DOOR_OWNER(job, struct group_lookup, job);
+    struct group_lookup *lookup = API_OWNER(job, struct group_lookup, job);
 
     (void)reader;
     look_up_groups(lookup->client->is.uid, &lookup->groups);
 }
 
-static void lookup_done(struct door_job *job)
+static void lookup_done(struct api_job *job)
 {
-    struct group_lookup *lookup = DOOR_OWNER(job, struct group_lookup, job);
+    struct group_lookup *lookup = API_OWNER(job, struct group_lookup, job);
 
     if (!set_groups(lookup->client, lookup->groups.gid, lookup->groups.list, lookup->groups.n))
-        door_complain(lookup->door, "user %u gets no groups: out of memory",
-                      lookup->client->is.uid);
+        api_complain(lookup->server, "user %u gets no groups: out of memory",
+                     lookup->client->is.uid);
     lookup->client->incomplete = false;
-    lookup->door->review_calls(lookup->door->wire);
+    lookup->server->review_calls(lookup->server->wire);
     identity_unref(lookup->client);
     free(lookup->groups.list);
     free(lookup);
 }
 
-struct identity *identity_of_account(struct door *door, uint32_t uid)
+struct identity *identity_of_account(struct api_server *server, uint32_t uid)
 {
-    const int64_t now = door_loop_now(door->loop);
-    struct account *accounts = door->who->accounts, *oldest = accounts;
+    const int64_t now = api_loop_now(server->loop);
+    struct account *accounts = server->who->accounts, *oldest = accounts;
     struct group_lookup *lookup;
     struct identity *client;
 
@@ -194,7 +194,7 @@ struct identity *identity_of_account(struct door *door, uint32_t uid)
             oldest = &accounts[i];
     }
     lookup = calloc(1, sizeof *lookup);
-    client = lookup ? identity_new(door->who, uid, NOGROUP, NULL, 0) : NULL;
+    client = lookup ? identity_new(server->who, uid, NOGROUP, NULL, 0) : NULL;
     if (!client) {
         free(lookup);
         return NULL;
@@ -203,8 +203,8 @@ struct identity *identity_of_account(struct door *door, uint32_t uid)
     identity_unref(oldest->client);
     *oldest = (struct account){identity_ref(client), now};
     *lookup = (struct group_lookup){.job = {.run = lookup_run, .done = lookup_done},
-                                    .door = door,
+                                    .server = server,
                                     .client = identity_ref(client)};
-    door_work(door, &lookup->job);
+    api_work(server, &lookup->job);
     return client;
 }

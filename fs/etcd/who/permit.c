@@ -12,15 +12,15 @@ struct passed_lease {
 };
 
 struct role_check {
-    struct door *door;
+    struct api_server *server;
     struct identity *client;
     struct permit *permit;
 };
 
 /* A revoked client has no rights. NULL also if memory is short. */
-static struct rights *rights_of(struct door *door, struct identity *client)
+static struct rights *rights_of(struct api_server *server, struct identity *client)
 {
-    const struct rules *rules = &door->who->rules;
+    const struct rules *rules = &server->who->rules;
 
     if (!client->rights && !client->revoked)
         client->rights = rights_new(&rules->roles, users_find(&rules->users, client->is.name));
@@ -32,9 +32,10 @@ static bool is_limited(const struct identity *client)
     return client->is.by_roles && !client->is.privileged;
 }
 
-bool permit_read(struct door *door, struct identity *client, const struct store_range *range)
+bool permit_read(struct api_server *server, struct identity *client,
+                 const struct store_range *range)
 {
-    const struct rights *rights = is_limited(client) ? rights_of(door, client) : NULL;
+    const struct rights *rights = is_limited(client) ? rights_of(server, client) : NULL;
 
     return rights ? rights_allow(rights, ROLE_READ, range) : !is_limited(client);
 }
@@ -64,7 +65,7 @@ static int need_lease(const struct role_check *c, unsigned want, int64_t number)
     if (!number || (p->n_leases && p->leases[p->n_leases - 1] == number))
         return 0;
     if (!p->needs_newest && passed && passed->number == number &&
-        passed->until_ns > door_loop_now(c->door->loop))
+        passed->until_ns > api_loop_now(c->server->loop))
         return 0;
     if (ARRAY_RESERVE(p->leases, p->cap, p->n_leases + 1))
         return QE_NOMEM;
@@ -245,15 +246,15 @@ static const struct {
     {&etcdserverpb__auth_role_get_request__descriptor, NULL},
 };
 
-int permit_request(struct door *door, struct identity *client, const ProtobufCMessage *request,
-                   struct permit *out)
+int permit_request(struct api_server *server, struct identity *client,
+                   const ProtobufCMessage *request, struct permit *out)
 {
-    const struct role_check check = {door, client, out};
+    const struct role_check check = {server, client, out};
 
     *out = (struct permit){0};
     if (!is_limited(client))
         return 0;
-    if (!rights_of(door, client))
+    if (!rights_of(server, client))
         return client->revoked ? AUTH_BAD_TOKEN : QE_NOMEM;
     out->rights = rights_ref(client->rights);
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++)
@@ -267,7 +268,8 @@ bool permit_has_leases(const struct permit *permit)
     return permit->n_leases || permit->all_leases;
 }
 
-void permit_remember(struct door *door, struct identity *client, const struct permit *permit)
+void permit_remember(struct api_server *server, struct identity *client,
+                     const struct permit *permit)
 {
     if (permit->want != ROLE_WRITE || permit->rights != client->rights)
         return;
@@ -275,7 +277,7 @@ void permit_remember(struct door *door, struct identity *client, const struct pe
         client->passed = calloc(PASSED_MAX, sizeof *client->passed);
     for (size_t i = 0; client->passed && i < permit->n_leases; i++)
         client->passed[(uint64_t)permit->leases[i] % PASSED_MAX] =
-            (struct passed_lease){permit->leases[i], door_loop_now(door->loop) + PASSED_FOR_NS};
+            (struct passed_lease){permit->leases[i], api_loop_now(server->loop) + PASSED_FOR_NS};
 }
 
 void permit_fini(struct permit *permit)

@@ -20,16 +20,18 @@ struct permit {
 };
 
 /* 0: the request is allowed, if its leases are. QE_ACCES, QE_NOMEM. permit_fini is due. */
-int permit_request(struct door *door, struct identity *client, const ProtobufCMessage *request,
-                   struct permit *out);
+int permit_request(struct api_server *server, struct identity *client,
+                   const ProtobufCMessage *request, struct permit *out);
 bool permit_has_leases(const struct permit *permit);
 /* 0, QE_ACCES, or QE_2BIG: it takes more rows. Any thread. */
 int permit_leases(const struct permit *permit, struct store_reader *reader, int64_t rows);
 /* A long look at the leases has passed. For a while, puts and renewals need no other. */
-void permit_remember(struct door *door, struct identity *client, const struct permit *permit);
+void permit_remember(struct api_server *server, struct identity *client,
+                     const struct permit *permit);
 void permit_fini(struct permit *permit);
 
 /* Whether its roles let the client read a range. True for a client without roles. */
-bool permit_read(struct door *door, struct identity *client, const struct store_range *range);
+bool permit_read(struct api_server *server, struct identity *client,
+                 const struct store_range *range);
 
 #endif

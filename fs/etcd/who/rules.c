@@ -63,7 +63,7 @@ static int parse(struct rules *rules, enum rules_name name, struct buf *faults)
                                : roles_parse(text->data, text->len, &rules->roles, faults);
 }
 
-static int read_file(struct door *door, struct rules *rules, enum rules_name name)
+static int read_file(struct api_server *server, struct rules *rules, enum rules_name name)
 {
     struct rules_file *file = &rules->files[name];
     struct buf faults = {0};
@@ -73,33 +73,33 @@ static int read_file(struct door *door, struct rules *rules, enum rules_name nam
     if (!file->attr.ino)
         return 0;
     if (!file->unfit)
-        err = store_content(door->reader, STORE_HEAD, file->attr.ino, &file->text, NULL);
+        err = store_content(server->reader, STORE_HEAD, file->attr.ino, &file->text, NULL);
     if (!file->unfit && !err)
         err = parse(rules, name, &faults);
     if (err == QE_INVAL)
         file->unfit = "it is no text in UTF-8";
     if (file->unfit)
-        door_complain(door, "%s does not count: %s", rules_names[name], file->unfit);
+        api_complain(server, "%s does not count: %s", rules_names[name], file->unfit);
     else if (faults.len)
-        door_complain(door, "%s: %s", rules_names[name], buf_cstr(&faults));
+        api_complain(server, "%s: %s", rules_names[name], buf_cstr(&faults));
     buf_fini(&faults);
     return err == QE_INVAL ? 0 : err;
 }
 
-int rules_read(struct door *door, const struct rules *old, struct rules *out, int64_t *rev)
+int rules_read(struct api_server *server, const struct rules *old, struct rules *out, int64_t *rev)
 {
-    int err = store_read_begin(door->reader, rev);
+    int err = store_read_begin(server->reader, rev);
 
     *out = (struct rules){0};
     if (!err) {
-        err = look_up(door->reader, out);
+        err = look_up(server->reader, out);
         if (!err && old && are_same(old, out))
             err = QE_EXIST;
         if (!err)
-            err = read_file(door, out, RULES_USERS);
+            err = read_file(server, out, RULES_USERS);
         if (!err)
-            err = read_file(door, out, RULES_ROLES);
-        store_read_end(door->reader);
+            err = read_file(server, out, RULES_ROLES);
+        store_read_end(server->reader);
     }
     if (err)
         rules_free(out);
@@ -123,19 +123,19 @@ int64_t rules_enabled_at(const struct rules *rules)
 }
 
 /* Writes of keys touch none of these names, so they do not make anybody wait. */
-bool rules_are_current(struct door *door, const struct rules *rules, uint64_t reached)
+bool rules_are_current(struct api_server *server, const struct rules *rules, uint64_t reached)
 {
     uint64_t keys[2 * RULES_N];
     size_t n = 0;
 
-    if (!replica_barrier_needed(door->replica))
+    if (!replica_barrier_needed(server->replica))
         return true;
-    if (replica_is_reader(door->replica))
-        return replica_recent(door->replica);
+    if (replica_is_reader(server->replica))
+        return replica_recent(server->replica);
     for (size_t i = 0; i < RULES_N; i++) {
         keys[n++] = store_name_hash(STORE_ROOT_INO, rules_names[i], strlen(rules_names[i]));
         if (rules->files[i].attr.ino)
             keys[n++] = rules->files[i].attr.ino;
     }
-    return replica_fresh_for(door->replica, reached, keys, n);
+    return replica_fresh_for(server->replica, reached, keys, n);
 }

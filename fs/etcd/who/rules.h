@@ -9,7 +9,7 @@
 #ifndef QFS_FS_ETCD_WHO_RULES_H
 #define QFS_FS_ETCD_WHO_RULES_H
 
-#include "fs/etcd/base/door_parts.h"
+#include "fs/etcd/base/server_internal.h"
 #include "fs/etcd/who/roles.h"
 
 #define RULES_PREFIX ".etcd-"
@@ -34,11 +34,11 @@ struct rules {
 
 /* Reads the files, unless they are as in `old`; then it returns QE_EXIST. `old` may be NULL. `rev`
  * gets the revision that was seen. After an error `out` is empty. */
-int rules_read(struct door *door, const struct rules *old, struct rules *out, int64_t *rev);
+int rules_read(struct api_server *server, const struct rules *old, struct rules *out, int64_t *rev);
 void rules_free(struct rules *rules);
 /* The revision at which .etcd-auth was created. 0: authentication is not enabled. */
 int64_t rules_enabled_at(const struct rules *rules);
 /* Whether this member is known to have all changes of the files. */
-bool rules_are_current(struct door *door, const struct rules *rules, uint64_t reached);
+bool rules_are_current(struct api_server *server, const struct rules *rules, uint64_t reached);
 
 #endif

@@ -134,21 +134,21 @@ static gid_t mapped_group(const struct who *who, gid_t gid)
 }
 
 /* As the mount: without allow_other it is for its own user. Root could become that user anyway. */
-static bool lets_in(const struct door *door, uint32_t uid, struct caller *out)
+static bool lets_in(const struct api_server *server, uint32_t uid, struct caller *out)
 {
-    if (uid == door->who->unmapped_uid) {
+    if (uid == server->who->unmapped_uid) {
         out->lacks = "its user is not mapped into the user namespace of this member, or cannot be "
                      "told from such users; it needs a name, or this member needs etcd-user";
         return false;
     }
-    out->forbidden = !door->opt->allow_other && uid != 0 && uid != door->who->own_uid;
+    out->forbidden = !server->opt->allow_other && uid != 0 && uid != server->who->own_uid;
     out->lacks = out->forbidden
                      ? "other users need the option allow_other, or a name in .etcd-users"
                      : "out of memory";
     return !out->forbidden;
 }
 
-static void connects_locally(struct door *door, int fd, struct caller *out)
+static void connects_locally(struct api_server *server, int fd, struct caller *out)
 {
     struct ucred peer;
     socklen_t size = 0;
@@ -160,13 +160,13 @@ static void connects_locally(struct door *door, int fd, struct caller *out)
         (getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, NULL, &size) && errno != ERANGE))
         return;
     snprintf(out->from, sizeof out->from, "process %d of user %u", peer.pid, peer.uid);
-    if (!lets_in(door, peer.uid, out))
+    if (!lets_in(server, peer.uid, out))
         return;
     groups = malloc(size + 1);
     if (groups && !getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, groups, &size)) {
         for (size_t i = 0; i < size / sizeof *groups; i++)
-            groups[i] = mapped_group(door->who, groups[i]);
-        out->by_socket = identity_new(door->who, peer.uid, mapped_group(door->who, peer.gid),
+            groups[i] = mapped_group(server->who, groups[i]);
+        out->by_socket = identity_new(server->who, peer.uid, mapped_group(server->who, peer.gid),
                                       groups, size / sizeof *groups);
     }
     if (out->by_socket)
@@ -174,7 +174,7 @@ static void connects_locally(struct door *door, int fd, struct caller *out)
     free(groups);
 }
 
-void who_connects(struct door *door, int fd, struct caller *out)
+void who_connects(struct api_server *server, int fd, struct caller *out)
 {
     struct sockaddr_storage storage = {0};
     struct sockaddr *peer = (struct sockaddr *)&storage;
@@ -187,18 +187,18 @@ void who_connects(struct door *door, int fd, struct caller *out)
         return;
     }
     if (peer->sa_family == AF_UNIX) {
-        connects_locally(door, fd, out);
+        connects_locally(server, fd, out);
         return;
     }
     getnameinfo(peer, len, out->address, sizeof out->address, NULL, 0, NI_NUMERICHOST);
     snprintf(out->from, sizeof out->from, "a client at %s", out->address);
-    if (door->who->etcd_user)
-        out->by_socket = identity_ref(door->who->etcd_user);
+    if (server->who->etcd_user)
+        out->by_socket = identity_ref(server->who->etcd_user);
     else if (!who_is_loopback(peer))
         out->lacks = "it needs a password or a certificate with a name in .etcd-users, or this "
                      "member needs the setting etcd-user";
-    else if (!owner_of_peer(door->who, fd, peer, &uid))
+    else if (!owner_of_peer(server->who, fd, peer, &uid))
         out->lacks = "the kernel does not tell who owns its socket; etcd-user would say who it is";
-    else if (lets_in(door, uid, out))
-        out->by_socket = identity_of_account(door, uid);
+    else if (lets_in(server, uid, out))
+        out->by_socket = identity_of_account(server, uid);
 }

@@ -30,13 +30,13 @@ struct used_token {
     char text[];
 };
 
-static int64_t now_s(const struct door *door)
+static int64_t now_s(const struct api_server *server)
 {
-    return replica_time_ns(door->replica) / SECOND;
+    return replica_time_ns(server->replica) / SECOND;
 }
 
 /* The token up to its signature, with the last dot. */
-static int make_claim(const struct door *door, const struct user *user, int64_t ends_s,
+static int make_claim(const struct api_server *server, const struct user *user, int64_t ends_s,
                       struct buf *out)
 {
     char name[HEX_SIZE(USERS_NAME_MAX)], hex[HEX_SIZE(SHA256_DIGEST_LENGTH)];
@@ -45,14 +45,14 @@ static int make_claim(const struct door *door, const struct user *user, int64_t 
     struct buf facts = {0};
     int err;
 
-    replica_glance(door->replica, &glance);
+    replica_glance(server->replica, &glance);
     hex_put(user->name, strlen(user->name), name);
-    err = buf_printf(&facts, "%s %" PRId64 " %" PRIx64 " %d %u", name, ends_s, door->cluster,
+    err = buf_printf(&facts, "%s %" PRId64 " %" PRIx64 " %d %u", name, ends_s, server->cluster,
                      user->by_roles, user->uid);
     for (size_t i = 0; !err && i < user->n_groups; i++)
         err = buf_printf(&facts, " %u", user->groups[i]);
     if (!err && glance.level >= SWITCH_COUNTS_LEVEL)
-        err = buf_printf(&facts, " since %" PRId64, rules_enabled_at(&door->who->rules));
+        err = buf_printf(&facts, " since %" PRId64, rules_enabled_at(&server->who->rules));
     if (!err &&
         !HMAC(EVP_sha256(), user->hash, (int)strlen(user->hash), facts.data, facts.len, mac, NULL))
         err = replica_openssl_error();
@@ -63,27 +63,27 @@ static int make_claim(const struct door *door, const struct user *user, int64_t 
     return buf_printf(out, "%s.%" PRId64 ".%s.", name, ends_s, hex);
 }
 
-int token_make(struct door *door, const struct user *user, struct buf *out)
+int token_make(struct api_server *server, const struct user *user, struct buf *out)
 {
     uint8_t signature[REPLICA_SIGNATURE_SIZE];
     char hex[HEX_SIZE(sizeof signature)];
-    int err = make_claim(door, user, now_s(door) + TOKEN_LASTS_S, out);
+    int err = make_claim(server, user, now_s(server) + TOKEN_LASTS_S, out);
 
     if (!err)
-        err = replica_sign(door->replica, (struct store_bytes){out->data, out->len}, signature);
+        err = replica_sign(server->replica, (struct store_bytes){out->data, out->len}, signature);
     if (err)
         return err;
     hex_put(signature, sizeof signature, hex);
     return buf_printf(out, "%s", hex);
 }
 
-static bool is_signed(struct door *door, const char *token, size_t claim_len)
+static bool is_signed(struct api_server *server, const char *token, size_t claim_len)
 {
     uint8_t signature[REPLICA_SIGNATURE_SIZE];
 
     return strlen(token + claim_len) == 2 * sizeof signature &&
            hex_take(token + claim_len, signature, sizeof signature) &&
-           replica_trusts(door->replica, door->reader, (struct store_bytes){token, claim_len},
+           replica_trusts(server->replica, server->reader, (struct store_bytes){token, claim_len},
                           signature);
 }
 
@@ -104,10 +104,11 @@ void tokens_forget(struct who *who)
 
 /* False: it is not valid. A token that is in use outlasts its end, and the key of its signer.
  * Without memory a use is not noted. */
-static bool use_token(struct door *door, const char *token, size_t claim_len, int64_t ends_s)
+static bool use_token(struct api_server *server, const char *token, size_t claim_len,
+                      int64_t ends_s)
 {
-    struct who *who = door->who;
-    const int64_t now = now_s(door);
+    struct who *who = server->who;
+    const int64_t now = now_s(server);
     const size_t len = strlen(token);
     struct used_token *used;
 
@@ -117,7 +118,7 @@ static bool use_token(struct door *door, const char *token, size_t claim_len, in
     HASH_FIND(hh, who->used_tokens, token, len, used);
     if (used)
         HASH_DEL(who->used_tokens, used);
-    else if (ends_s <= now || !is_signed(door, token, claim_len))
+    else if (ends_s <= now || !is_signed(server, token, claim_len))
         return false;
     else if (!(used = malloc(sizeof *used + len + 1)))
         return true;
@@ -129,7 +130,7 @@ static bool use_token(struct door *door, const char *token, size_t claim_len, in
     return true;
 }
 
-struct user *token_user(struct door *door, const char *token)
+struct user *token_user(struct api_server *server, const char *token)
 {
     const size_t digits = strcspn(token, ".");
     char name[USERS_NAME_MAX + 1] = "";
@@ -140,11 +141,11 @@ struct user *token_user(struct door *door, const char *token)
 
     if (!token[digits] || digits / 2 > USERS_NAME_MAX || !hex_take(token, name, digits / 2))
         return NULL;
-    user = users_find(&door->who->rules.users, name);
+    user = users_find(&server->who->rules.users, name);
     ends_s = strtoll(token + digits + 1, NULL, 10);
-    valid = user && *user->hash && !make_claim(door, user, ends_s, &claim) &&
+    valid = user && *user->hash && !make_claim(server, user, ends_s, &claim) &&
             claim.len < strlen(token) && !CRYPTO_memcmp(claim.data, token, claim.len) &&
-            use_token(door, token, claim.len, ends_s);
+            use_token(server, token, claim.len, ends_s);
     buf_fini(&claim);
     return valid ? user : NULL;
 }

@@ -49,9 +49,9 @@ static void hand_clients_over(const struct rules *before, const struct rules *af
     }
 }
 
-void who_look(struct door *door)
+void who_look(struct api_server *server)
 {
-    struct who *who = door->who;
+    struct who *who = server->who;
     const int64_t changed_rev = atomic_load(&who->changed_rev);
     struct rules rules;
     int64_t rev = 0;
@@ -59,7 +59,7 @@ void who_look(struct door *door)
 
     if (changed_rev == who->seen_rev)
         return;
-    err = rules_read(door, who->rules.root.ino ? &who->rules : NULL, &rules, &rev);
+    err = rules_read(server, who->rules.root.ino ? &who->rules : NULL, &rules, &rev);
     who->rules_err = err == QE_EXIST ? 0 : err;
     if (!who->rules_err && rev >= changed_rev)
         who->seen_rev = changed_rev;
@@ -68,18 +68,18 @@ void who_look(struct door *door)
     hand_clients_over(&who->rules, &rules);
     rules_free(&who->rules);
     who->rules = rules;
-    door->rights_changed = true;
-    door->review_calls(door->wire);
+    server->rights_changed = true;
+    server->review_calls(server->wire);
 }
 
 /* Without a leader nothing can have changed, and a serializable read has to work. */
-bool who_needs_barrier(struct door *door, const char *token)
+bool who_needs_barrier(struct api_server *server, const char *token)
 {
-    const uint64_t reached = replica_reached(door->replica); /* before the store is read */
+    const uint64_t reached = replica_reached(server->replica); /* before the store is read */
 
-    who_look(door);
-    return (*token || door->who->rules.enabled) &&
-           !rules_are_current(door, &door->who->rules, reached) && !door_is_leaderless(door);
+    who_look(server);
+    return (*token || server->who->rules.enabled) &&
+           !rules_are_current(server, &server->who->rules, reached) && !api_is_leaderless(server);
 }
 
 /* ---- Calls ---- */
@@ -93,22 +93,22 @@ static void forget_token(struct caller *caller)
 }
 
 /* These two give a client without a reference. */
-static int by_token(struct door *door, struct caller *caller, const char *token,
+static int by_token(struct api_server *server, struct caller *caller, const char *token,
                     struct identity **out)
 {
-    const int64_t now_ns = door_loop_now(door->loop);
+    const int64_t now_ns = api_loop_now(server->loop);
     struct user *user;
 
     if (!caller->token || strcmp(caller->token, token) || caller->by_token->revoked ||
-        caller->token_enabled_at != rules_enabled_at(&door->who->rules) ||
+        caller->token_enabled_at != rules_enabled_at(&server->who->rules) ||
         now_ns - caller->token_checked_ns > TOKEN_CHECKED_FOR_NS) {
         forget_token(caller);
-        user = token_user(door, token);
+        user = token_user(server, token);
         caller->token_checked_ns = now_ns;
-        caller->token_enabled_at = rules_enabled_at(&door->who->rules);
+        caller->token_enabled_at = rules_enabled_at(&server->who->rules);
         if (!user)
             return AUTH_BAD_TOKEN;
-        if (!identity_of_user(door->who, user) || !(caller->token = strdup(token)))
+        if (!identity_of_user(server->who, user) || !(caller->token = strdup(token)))
             return QE_NOMEM;
         caller->by_token = identity_ref(user->client);
     }
@@ -116,70 +116,72 @@ static int by_token(struct door *door, struct caller *caller, const char *token,
     return 0;
 }
 
-static int by_certificate(struct door *door, const struct caller *caller, struct identity **out)
+static int by_certificate(struct api_server *server, const struct caller *caller,
+                          struct identity **out)
 {
-    struct user *user = users_find(&door->who->rules.users, caller->common_name);
+    struct user *user = users_find(&server->who->rules.users, caller->common_name);
 
     if (!user) {
-        door_complain(door, "refused %s: .etcd-users has no line that counts for \"%.200s\"",
-                      caller->from, caller->common_name);
+        api_complain(server, "refused %s: .etcd-users has no line that counts for \"%.200s\"",
+                     caller->from, caller->common_name);
         return QE_ACCES;
     }
-    *out = identity_of_user(door->who, user);
+    *out = identity_of_user(server->who, user);
     return *out ? 0 : QE_NOMEM;
 }
 
-static int by_socket(struct door *door, const struct caller *caller, struct identity **out)
+static int by_socket(struct api_server *server, const struct caller *caller, struct identity **out)
 {
-    if (door->who->rules.enabled) {
-        door_complain(door, "refused %s: authentication is enabled, and it has given no name",
-                      caller->from);
+    if (server->who->rules.enabled) {
+        api_complain(server, "refused %s: authentication is enabled, and it has given no name",
+                     caller->from);
         return AUTH_NO_NAME;
     }
     if (!caller->by_socket) {
-        door_complain(door, "refused %s: %s", caller->from, caller->lacks);
+        api_complain(server, "refused %s: %s", caller->from, caller->lacks);
         return caller->forbidden ? QE_ACCES : AUTH_NO_NAME;
     }
     *out = caller->by_socket;
     return 0;
 }
 
-bool who_knows(struct door *door, struct caller *caller, const char *token)
+bool who_knows(struct api_server *server, struct caller *caller, const char *token)
 {
-    const struct rules *rules = &door->who->rules;
+    const struct rules *rules = &server->who->rules;
     struct identity *client = NULL;
     int err = QE_NOENT;
 
     if (rules->by_name && *token)
-        err = by_token(door, caller, token, &client);
+        err = by_token(server, caller, token, &client);
     else if (rules->by_name && caller->common_name &&
              users_find(&rules->users, caller->common_name))
-        err = by_certificate(door, caller, &client);
-    return !err && !who_still_counts(door, client);
+        err = by_certificate(server, caller, &client);
+    return !err && !who_still_counts(server, client);
 }
 
-int who_calls(struct door *door, struct caller *caller, const char *token, struct identity **out)
+int who_calls(struct api_server *server, struct caller *caller, const char *token,
+              struct identity **out)
 {
-    const struct rules *rules = &door->who->rules;
+    const struct rules *rules = &server->who->rules;
     struct identity *client = NULL;
     int err;
 
-    who_look(door);
-    err = door->who->rules_err;
+    who_look(server);
+    err = server->who->rules_err;
     if (!err && rules->by_name && *token)
-        err = by_token(door, caller, token, &client);
+        err = by_token(server, caller, token, &client);
     else if (!err && rules->by_name && caller->common_name)
-        err = by_certificate(door, caller, &client);
-    if (!err && (!client || who_still_counts(door, client)))
-        err = by_socket(door, caller, &client);
+        err = by_certificate(server, caller, &client);
+    if (!err && (!client || who_still_counts(server, client)))
+        err = by_socket(server, caller, &client);
     if (!err)
         *out = identity_ref(client);
     return err;
 }
 
-int who_still_counts(const struct door *door, const struct identity *client)
+int who_still_counts(const struct api_server *server, const struct identity *client)
 {
-    const bool enabled = door->who->rules.enabled;
+    const bool enabled = server->who->rules.enabled;
 
     if (client->revoked)
         return AUTH_BAD_TOKEN;
@@ -195,10 +197,10 @@ void who_leaves(struct caller *caller)
 
 /* ---- Life ---- */
 
-int who_open(struct door *door, struct buf *why)
+int who_open(struct api_server *server, struct buf *why)
 {
-    struct who *who = door->who = calloc(1, sizeof *who);
-    const char *name = door->opt->etcd_user;
+    struct who *who = server->who = calloc(1, sizeof *who);
+    const char *name = server->opt->etcd_user;
     int err;
 
     if (!who)

@@ -9,11 +9,11 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-#include "fs/etcd/base/door_parts.h"
+#include "fs/etcd/base/server_internal.h"
 
 /* A user. Connections and calls share it. */
 struct identity {
-    struct door_client is;
+    struct api_client is;
     unsigned refs;
     bool incomplete;       /* its groups are being looked up; review_calls tells the end of that */
     bool revoked;          /* its password or ids have changed, or it was deleted */
@@ -40,26 +40,27 @@ struct caller {
     size_t n_logins;
 };
 
-/* Makes door->who. Fails with a sentence if etcd-user is nobody. */
-int who_open(struct door *door, struct buf *why);
+/* Makes server->who. Fails with a sentence if etcd-user is nobody. */
+int who_open(struct api_server *server, struct buf *why);
 void who_close(struct who *who);
 
 /* A socket was accepted. `out` must be all zeros. */
-void who_connects(struct door *door, int fd, struct caller *out);
+void who_connects(struct api_server *server, int fd, struct caller *out);
 void who_leaves(struct caller *caller);
 /* Whether who_calls should wait for a barrier, since users and roles may have changed elsewhere. */
-bool who_needs_barrier(struct door *door, const char *token);
+bool who_needs_barrier(struct api_server *server, const char *token);
 /* Whether the token, or else the certificate, is that of a user who counts at this moment. */
-bool who_knows(struct door *door, struct caller *caller, const char *token);
+bool who_knows(struct api_server *server, struct caller *caller, const char *token);
 /* The client of a call, with a reference. `token` may be "". 0, or an error for rpc_error_of. */
-int who_calls(struct door *door, struct caller *caller, const char *token, struct identity **out);
+int who_calls(struct api_server *server, struct caller *caller, const char *token,
+              struct identity **out);
 /* 0, or why the client's streams have to end. */
-int who_still_counts(const struct door *door, const struct identity *client);
+int who_still_counts(const struct api_server *server, const struct identity *client);
 
-/* As door_changed. Any thread. */
+/* As api_server_changed. Any thread. */
 void who_changed(struct who *who, const struct store_change *changes, size_t n, int64_t rev);
 /* Reads users and roles again if they have changed. Cheap. */
-void who_look(struct door *door);
+void who_look(struct api_server *server);
 
 bool who_is_loopback(const struct sockaddr *address);
 

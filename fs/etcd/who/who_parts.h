@@ -44,7 +44,7 @@ struct identity *identity_ref(struct identity *client);
 /* For NAME, UID or UID:GID. QE_NOENT: this machine has no such name. Waits. */
 int identity_of_setting(const struct who *who, const char *text, struct identity **out);
 /* A user of this machine. It may be incomplete. NULL: out of memory. */
-struct identity *identity_of_account(struct door *door, uint32_t uid);
+struct identity *identity_of_account(struct api_server *server, uint32_t uid);
 /* NULL: out of memory. The user keeps the reference. */
 struct identity *identity_of_user(const struct who *who, struct user *user);
 /* The user's roles may have changed. */
@@ -56,9 +56,9 @@ void socket_find_unmapped(struct who *who);
 
 /* ---- token.c ---- */
 
-int token_make(struct door *door, const struct user *user, struct buf *out);
+int token_make(struct api_server *server, const struct user *user, struct buf *out);
 /* NULL: the token is not valid now. Else it counts as used, which lets it last longer. */
-struct user *token_user(struct door *door, const char *token);
+struct user *token_user(struct api_server *server, const char *token);
 void tokens_forget(struct who *who);
 
 #endif

@@ -18,9 +18,9 @@ size_t rpc_unsent(const struct rpc_call *call)
     return call->out.len + backlog_bytes(call->backlog);
 }
 
-size_t rpc_unsent_all(const struct door *door)
+size_t rpc_unsent_all(const struct api_server *server)
 {
-    return door->wire->unsent;
+    return server->wire->unsent;
 }
 
 const char *call_content_type(const struct rpc_call *call)
@@ -38,7 +38,7 @@ bool call_take_output(struct rpc_call *call, size_t len, struct buf *out)
         return false;
     byte_queue_take(&call->out, len, out->data + out->len);
     out->len += len;
-    call->out_since_ns = door_loop_now(call->wire->door->loop);
+    call->out_since_ns = api_loop_now(call->wire->server->loop);
     limits_count_unsent(call->conn, 0, len);
     if (!call->out.len && !call->ended && (call->held || call->method->drained)) {
         call->drained = true;
@@ -58,7 +58,7 @@ void call_drop_output(struct rpc_call *call)
 static void appended(struct rpc_call *call, size_t before, bool ok)
 {
     if (!before)
-        call->out_since_ns = door_loop_now(call->wire->door->loop);
+        call->out_since_ns = api_loop_now(call->wire->server->loop);
     call->has_sent = true;
     limits_count_unsent(call->conn, call->out.len - before, 0);
     if (!ok)
@@ -215,23 +215,23 @@ void rpc_reply(struct rpc_call *call, const ProtobufCMessage *response)
 }
 
 struct conversion {
-    struct door_job job;
+    struct api_job job;
     struct rpc_call *call;
     struct buf message, text;
     int err;
 };
 
-static void convert(struct door_job *job, struct store_reader *reader)
+static void convert(struct api_job *job, struct store_reader *reader)
 {
-    struct conversion *c = DOOR_OWNER(job, struct conversion, job);
+    struct conversion *c = API_OWNER(job, struct conversion, job);
 
     (void)reader;
     c->err = json_from_wire(c->call->method->response, c->message.data, c->message.len, &c->text);
 }
 
-static void converted(struct door_job *job)
+static void converted(struct api_job *job)
 {
-    struct conversion *c = DOOR_OWNER(job, struct conversion, job);
+    struct conversion *c = API_OWNER(job, struct conversion, job);
 
     c->call->wire->unsent -= c->message.len;
     if (call_may_send(c->call))
@@ -254,7 +254,7 @@ static bool convert_elsewhere(struct rpc_call *call, struct buf *bytes)
     buf_move(&c->message, bytes);
     call->wire->unsent += c->message.len;
     call_set_state(call, CALL_CONVERTING);
-    door_work(call->wire->door, &c->job);
+    api_work(call->wire->server, &c->job);
     return true;
 }
 
@@ -363,9 +363,9 @@ void call_end(struct rpc_call *call, enum rpc_code code, const char *text)
     call->code = code;
     if (call->outcomes)
         call->outcomes[code]++;
-    door_timer_stop(call->wire->door->loop, &call->deadline);
+    api_timer_stop(call->wire->server->loop, &call->deadline);
     if (!call->out.len)
-        call->out_since_ns = door_loop_now(call->wire->door->loop);
+        call->out_since_ns = api_loop_now(call->wire->server->loop);
     if (code != RPC_OK) {
         call->wire->stats.failed_total++;
         log_failure(call, code, text ? text : "");

@@ -6,8 +6,8 @@
 #include "fs/etcd/wire/wire_parts.h"
 
 struct call_backlog {
-    struct door_job job;
-    struct door_wire *wire;
+    struct api_job job;
+    struct api_wire *wire;
     struct rpc_call *call;   /* NULL: it has ended */
     struct byte_queue later; /* what was sent after the series */
     size_t bytes;            /* of both; they count as unsent */
@@ -23,9 +23,9 @@ size_t backlog_bytes(const struct call_backlog *backlog)
     return backlog ? backlog->bytes : 0;
 }
 
-static void make(struct door_job *job, struct store_reader *reader)
+static void make(struct api_job *job, struct store_reader *reader)
 {
-    struct call_backlog *b = DOOR_OWNER(job, struct call_backlog, job);
+    struct call_backlog *b = API_OWNER(job, struct call_backlog, job);
     struct buf message = {0};
 
     (void)reader;
@@ -37,9 +37,9 @@ static void make(struct door_job *job, struct store_reader *reader)
     b->series->free(b->series);
 }
 
-static void made(struct door_job *job)
+static void made(struct api_job *job)
 {
-    struct call_backlog *b = DOOR_OWNER(job, struct call_backlog, job);
+    struct call_backlog *b = API_OWNER(job, struct call_backlog, job);
     struct rpc_call *call = b->call;
 
     b->wire->unsent -= b->bytes;
@@ -71,7 +71,7 @@ void rpc_send_series(struct rpc_call *call, struct rpc_series *series)
                                .series = series};
     call->backlog = b;
     call->wire->unsent += b->bytes;
-    door_work(call->wire->door, &b->job);
+    api_work(call->wire->server, &b->job);
 }
 
 void backlog_add(struct rpc_call *call, struct buf *message)

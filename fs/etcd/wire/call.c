@@ -14,9 +14,9 @@ enum {
     KEPT_INPUT = 512,        /* a stream keeps so much memory between messages */
 };
 
-struct door *rpc_door(const struct rpc_call *call)
+struct api_server *rpc_server(const struct rpc_call *call)
 {
-    return call->wire->door;
+    return call->wire->server;
 }
 
 void *rpc_data(const struct rpc_call *call)
@@ -66,7 +66,7 @@ struct caller *rpc_caller(const struct rpc_call *call)
     return call->conn ? &call->conn->caller : NULL;
 }
 
-const struct door_client *door_client(const struct rpc_call *call)
+const struct api_client *api_client(const struct rpc_call *call)
 {
     assert(call->client);
     return &call->client->is;
@@ -101,9 +101,9 @@ bool call_may_have_written(const struct rpc_call *call)
 }
 
 /* clientv3 sends any call again after DEADLINE_EXCEEDED, unless its own timer has fired. */
-static void deadline_passed(struct door_timer *timer)
+static void deadline_passed(struct api_timer *timer)
 {
-    struct rpc_call *call = DOOR_OWNER(timer, struct rpc_call, deadline);
+    struct rpc_call *call = API_OWNER(timer, struct rpc_call, deadline);
 
     if (call_may_have_written(call))
         call_abort(call, RPC_UNAVAILABLE, TEXT_TIMED_OUT);
@@ -120,7 +120,7 @@ struct rpc_call *call_new(struct wire_conn *conn)
     *call = (struct rpc_call){.wire = conn->wire,
                               .conn = conn,
                               .deadline.fire = deadline_passed,
-                              .in_since_ns = door_loop_now(conn->wire->door->loop),
+                              .in_since_ns = api_loop_now(conn->wire->server->loop),
                               .http_status = 200};
     DL_APPEND(conn->calls, call);
     conn->n_calls++;
@@ -171,7 +171,7 @@ void call_detach(struct rpc_call *call)
     struct wire_conn *conn = call->conn;
 
     call_drop_output(call);
-    door_timer_stop(call->wire->door->loop, &call->deadline);
+    api_timer_stop(call->wire->server->loop, &call->deadline);
     conn->request_bytes -= call->request_bytes;
     conn->n_calls--;
     DL_DELETE(conn->calls, call);
@@ -196,7 +196,7 @@ void rpc_finish(struct rpc_call *call, enum rpc_code code, const char *text)
 
 void rpc_fail(struct rpc_call *call, int err)
 {
-    const struct rpc_error error = rpc_error_of(rpc_door(call), err);
+    const struct rpc_error error = rpc_error_of(rpc_server(call), err);
 
     rpc_finish(call, error.code, error.text);
 }
@@ -222,7 +222,7 @@ void call_received(struct rpc_call *call, const uint8_t *data, size_t len)
     if (!takes_input(call))
         return;
     if (call->in_pos == call->in.len && call->method->flags & RPC_STREAMS_IN)
-        call->in_since_ns = door_loop_now(call->wire->door->loop);
+        call->in_since_ns = api_loop_now(call->wire->server->loop);
     if (!limits_count_request(call, call->in.len + len) || buf_append(&call->in, data, len))
         refuse_as_too_many(call);
 }
@@ -374,7 +374,7 @@ static void deliver(struct rpc_call *call, const ProtobufCMessage *request)
         call->wire->n_served++;
         call->wire->n_waiting += !(call->method->flags & RPC_UNCOUNTED);
     }
-    call->in_since_ns = door_loop_now(call->wire->door->loop);
+    call->in_since_ns = api_loop_now(call->wire->server->loop);
     call->method->message(call, request);
     if (call->method->flags & RPC_STREAMS_IN)
         arena_clear(&call->arena);
@@ -405,7 +405,7 @@ static bool has_had_its_turn(const struct rpc_call *call)
     struct wire_conn *conn = call->conn;
     const unsigned flags = call->method->flags;
     const bool is_rationed =
-        call->wire->door->is_busy && (flags & RPC_RATIONED || !(flags & RPC_UNCOUNTED));
+        call->wire->server->is_busy && (flags & RPC_RATIONED || !(flags & RPC_UNCOUNTED));
 
     if (conn->turn != conn->wire->turn)
         conn->n_delivered = 0;
@@ -416,7 +416,7 @@ static bool has_had_its_turn(const struct rpc_call *call)
 static void attend_input(struct rpc_call *call)
 {
     if (call->held) /* that time was not the client's */
-        call->in_since_ns = door_loop_now(call->wire->door->loop);
+        call->in_since_ns = api_loop_now(call->wire->server->loop);
     call->held = false;
     while (takes_input(call) && !call->held) {
         if (must_wait(call)) {
@@ -455,7 +455,7 @@ static void attend(struct rpc_call *call)
     }
 }
 
-void wire_attend(struct door_wire *wire)
+void wire_attend(struct api_wire *wire)
 {
     struct rpc_call *call = wire->ready, *next;
 

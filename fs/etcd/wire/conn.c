@@ -15,9 +15,9 @@ enum {
     PENDING_MAX = 4 * WIRE_WRITE_SIZE
 }; /* only TLS adds to what is pending, if it is asked to */
 
-static struct door_loop *loop_of(const struct wire_conn *conn)
+static struct api_loop *loop_of(const struct wire_conn *conn)
 {
-    return conn->wire->door->loop;
+    return conn->wire->server->loop;
 }
 
 void conn_touch(struct wire_conn *conn)
@@ -35,12 +35,12 @@ void conn_kill(struct wire_conn *conn)
     conn_touch(conn);
 }
 
-static void timed_out(struct door_timer *timer)
+static void timed_out(struct api_timer *timer)
 {
-    struct wire_conn *conn = DOOR_OWNER(timer, struct wire_conn, timer);
+    struct wire_conn *conn = API_OWNER(timer, struct wire_conn, timer);
 
     if (!conn->awaits_head && limits_allow_pause(conn)) {
-        door_timer_start(conn->wire->door->loop, timer, conn->wire->limits.stall_ms);
+        api_timer_start(conn->wire->server->loop, timer, conn->wire->limits.stall_ms);
         return;
     }
     conn->wire->stats.refused_total++;
@@ -53,16 +53,16 @@ void conn_await_head(struct wire_conn *conn, bool on)
         return;
     conn->awaits_head = on;
     if (on)
-        door_timer_start(loop_of(conn), &conn->timer, conn->wire->limits.handshake_ms);
+        api_timer_start(loop_of(conn), &conn->timer, conn->wire->limits.handshake_ms);
     else if (conn->pending.len)
-        door_timer_start(loop_of(conn), &conn->timer, conn->wire->limits.stall_ms);
+        api_timer_start(loop_of(conn), &conn->timer, conn->wire->limits.stall_ms);
     else
-        door_timer_stop(loop_of(conn), &conn->timer);
+        api_timer_stop(loop_of(conn), &conn->timer);
 }
 
 bool conn_admit(struct wire_conn *conn)
 {
-    struct door_wire *wire = conn->wire;
+    struct api_wire *wire = conn->wire;
 
     if (conn->admitted || wire->n_admitted >= wire->limits.connections)
         return conn->admitted;
@@ -92,10 +92,10 @@ void conn_received(struct wire_conn *conn, const uint8_t *data, size_t len)
         conn->protocol->received(conn, data, len);
 }
 
-static void conn_ready(struct door_socket *socket, uint32_t events)
+static void conn_ready(struct api_socket *socket, uint32_t events)
 {
-    struct wire_conn *conn = DOOR_OWNER(socket, struct wire_conn, socket);
-    struct door_wire *wire = conn->wire;
+    struct wire_conn *conn = API_OWNER(socket, struct wire_conn, socket);
+    struct api_wire *wire = conn->wire;
     ssize_t n;
 
     if (events & EPOLLOUT)
@@ -179,16 +179,16 @@ static void conn_write(struct wire_conn *conn)
     limits_count_unsent(conn, conn->pending.len, conn->pending_counted);
     conn->pending_counted = conn->pending.len;
     if (!conn->awaits_head && !blocked)
-        door_timer_stop(loop_of(conn), &conn->timer);
-    else if (!conn->awaits_head && (sent || !door_timer_runs(&conn->timer)))
-        door_timer_start(loop_of(conn), &conn->timer, conn->wire->limits.stall_ms);
+        api_timer_stop(loop_of(conn), &conn->timer);
+    else if (!conn->awaits_head && (sent || !api_timer_runs(&conn->timer)))
+        api_timer_start(loop_of(conn), &conn->timer, conn->wire->limits.stall_ms);
     if (conn->ending && !blocked && !more) {
         shutdown(conn->socket.fd, SHUT_WR);
         conn_await_head(conn, true);
     }
-    if (door_loop_watch(loop_of(conn), &conn->socket,
-                        (conn->deaf && !conn->ending ? EPOLLRDHUP : EPOLLIN) |
-                            (blocked ? EPOLLOUT : 0)))
+    if (api_loop_watch(loop_of(conn), &conn->socket,
+                       (conn->deaf && !conn->ending ? EPOLLRDHUP : EPOLLIN) |
+                           (blocked ? EPOLLOUT : 0)))
         conn->dead = true;
     if (conn->dead || (more && !blocked))
         conn_touch(conn);
@@ -198,7 +198,7 @@ static void conn_write(struct wire_conn *conn)
 
 static void conn_close(struct wire_conn *conn)
 {
-    struct door_wire *wire = conn->wire;
+    struct api_wire *wire = conn->wire;
 
     conn->dirty = true; /* it must not come into the list again */
     conn->holds_calls = false;
@@ -213,9 +213,9 @@ static void conn_close(struct wire_conn *conn)
     assert(!conn->unsent && !conn->request_bytes);
     buf_fini(&conn->pending);
     who_leaves(&conn->caller);
-    door_timer_stop(loop_of(conn), &conn->timer);
+    api_timer_stop(loop_of(conn), &conn->timer);
     /* A child that is between fork and exec would keep it in the set. */
-    door_loop_watch(loop_of(conn), &conn->socket, 0);
+    api_loop_watch(loop_of(conn), &conn->socket, 0);
     close(conn->socket.fd);
     if (conn->admitted)
         DL_DELETE(wire->admitted, conn);
@@ -226,7 +226,7 @@ static void conn_close(struct wire_conn *conn)
     free(conn);
 }
 
-void wire_flush(struct door_wire *wire)
+void wire_flush(struct api_wire *wire)
 {
     struct wire_conn *conn = wire->dirty, *next;
 
@@ -242,7 +242,7 @@ void wire_flush(struct door_wire *wire)
 }
 
 /* The oldest connection that has had no call of a known client makes room for a new one. */
-static void make_room(struct door_wire *wire)
+static void make_room(struct api_wire *wire)
 {
     struct wire_conn *conn;
 
@@ -254,7 +254,7 @@ static void make_room(struct door_wire *wire)
         }
 }
 
-void conn_accept(struct door_wire *wire, int fd, bool tls, bool only_pages)
+void conn_accept(struct api_wire *wire, int fd, bool tls, bool only_pages)
 {
     struct wire_conn *conn = calloc(1, sizeof *conn);
 
@@ -266,14 +266,14 @@ void conn_accept(struct door_wire *wire, int fd, bool tls, bool only_pages)
         make_room(wire);
     conn->wire = wire;
     conn->only_pages = only_pages;
-    conn->socket = (struct door_socket){.ready = conn_ready, .fd = fd};
+    conn->socket = (struct api_socket){.ready = conn_ready, .fd = fd};
     conn->timer.fire = timed_out;
     DL_APPEND(wire->strangers, conn);
     wire->stats.connections++;
     wire->stats.connections_total++;
-    who_connects(wire->door, fd, &conn->caller);
+    who_connects(wire->server, fd, &conn->caller);
     conn_await_head(conn, true);
     limits_begin_ticks(wire);
-    if ((tls && !tls_begin(conn)) || door_loop_watch(wire->door->loop, &conn->socket, EPOLLIN))
+    if ((tls && !tls_begin(conn)) || api_loop_watch(wire->server->loop, &conn->socket, EPOLLIN))
         conn_kill(conn);
 }

@@ -17,20 +17,20 @@
 enum { LOOP_LEASE_ROWS = 32 };
 
 struct gate_wait {
-    struct door_wire *wire;
+    struct api_wire *wire;
     struct rpc_call *call; /* NULL: it is gone */
     void (*then)(struct gate_wait *wait);
     int err;
     struct replica_request barrier;
-    struct door_mail mail;
-    struct door_job job;
+    struct api_mail mail;
+    struct api_job job;
     struct permit permit;
     char token[];
 };
 
 static void refuse(struct rpc_call *call, int err, bool as_text)
 {
-    const struct rpc_error error = rpc_error_of(call->wire->door, err);
+    const struct rpc_error error = rpc_error_of(call->wire->server, err);
 
     call->wire->stats.refused_total++;
     call_abort(call, as_text ? RPC_UNKNOWN : error.code, error.text);
@@ -72,9 +72,9 @@ static void wait_ends(struct gate_wait *wait)
     free(wait);
 }
 
-static void barrier_ends(struct door_mail *mail)
+static void barrier_ends(struct api_mail *mail)
 {
-    wait_ends(DOOR_OWNER(mail, struct gate_wait, mail));
+    wait_ends(API_OWNER(mail, struct gate_wait, mail));
 }
 
 /* Any thread. */
@@ -84,14 +84,14 @@ static void barrier_answered(struct replica_request *request, int err, int64_t r
 
     (void)rev, (void)ino;
     wait->err = err;
-    door_loop_post(wait->wire->door->loop, &wait->mail);
+    api_loop_post(wait->wire->server->loop, &wait->mail);
 }
 
 static void await_barrier(struct gate_wait *wait)
 {
     wait->mail.run = barrier_ends;
     wait->barrier = (struct replica_request){.data = wait, .cb = barrier_answered};
-    replica_barrier(wait->wire->door->replica, &wait->barrier);
+    replica_barrier(wait->wire->server->replica, &wait->barrier);
 }
 
 void gate_forget(struct rpc_call *call)
@@ -104,8 +104,8 @@ void gate_forget(struct rpc_call *call)
 
 static void find_client(struct rpc_call *call, const char *token)
 {
-    struct door *door = call->wire->door;
-    int err = who_calls(door, &call->conn->caller, token, &call->client);
+    struct api_server *server = call->wire->server;
+    int err = who_calls(server, &call->conn->caller, token, &call->client);
 
     /* If a stream ends before its first message is sent, clientv3 only reports "EOF". */
     if (err && call->method->flags & RPC_STREAMS_IN) {
@@ -113,8 +113,8 @@ static void find_client(struct rpc_call *call, const char *token)
         return;
     }
     if (!err && !conn_admit(call->conn)) {
-        door_complain(door, "refused %s: there are %zu connections already",
-                      call->conn->caller.from, call->wire->limits.connections);
+        api_complain(server, "refused %s: there are %zu connections already",
+                     call->conn->caller.from, call->wire->limits.connections);
         err = QE_BUSY;
     }
     if (err)
@@ -131,12 +131,12 @@ static void find_client_now(struct gate_wait *wait)
 
 void gate_enter(struct rpc_call *call, const char *token)
 {
-    struct door *door = call->wire->door;
-    const bool needs_barrier = who_needs_barrier(door, token);
+    struct api_server *server = call->wire->server;
+    const bool needs_barrier = who_needs_barrier(server, token);
     struct gate_wait *wait;
 
     call->skipped_barrier = needs_barrier && call->method->flags & RPC_URGENT &&
-                            who_knows(door, &call->conn->caller, token);
+                            who_knows(server, &call->conn->caller, token);
     if (!needs_barrier || call->skipped_barrier)
         find_client(call, token);
     else if ((wait = wait_new(call, token, find_client_now)))
@@ -169,51 +169,51 @@ static void go_on(struct gate_wait *wait, enum gate_step step)
 
 static void has_newest(struct gate_wait *wait)
 {
-    who_look(wait->wire->door);
+    who_look(wait->wire->server);
     go_on(wait, GATE_HAS_NEWEST);
 }
 
 static void has_looked(struct gate_wait *wait)
 {
     if (!wait->err)
-        permit_remember(wait->wire->door, wait->call->client, &wait->permit);
+        permit_remember(wait->wire->server, wait->call->client, &wait->permit);
     go_on(wait, GATE_HAS_LOOKED);
 }
 
-static void look(struct door_job *job, struct store_reader *reader)
+static void look(struct api_job *job, struct store_reader *reader)
 {
-    struct gate_wait *wait = DOOR_OWNER(job, struct gate_wait, job);
+    struct gate_wait *wait = API_OWNER(job, struct gate_wait, job);
 
-    wait->err = atomic_load(&wait->wire->door->closing)
+    wait->err = atomic_load(&wait->wire->server->closing)
                     ? QE_SHUTDOWN
                     : permit_leases(&wait->permit, reader, INT64_MAX);
 }
 
-static void look_ends(struct door_job *job)
+static void look_ends(struct api_job *job)
 {
-    wait_ends(DOOR_OWNER(job, struct gate_wait, job));
+    wait_ends(API_OWNER(job, struct gate_wait, job));
 }
 
 /* QE_AGAIN: the call waits, or has ended. Then the permit may have been taken. */
 static int check_leases(struct rpc_call *call, struct permit *permit)
 {
-    struct door *door = call->wire->door;
+    struct api_server *server = call->wire->server;
     struct gate_wait *wait;
     int err;
 
-    if (permit->needs_newest && call->gate_step == GATE_NEW && !door_has_newest(door)) {
+    if (permit->needs_newest && call->gate_step == GATE_NEW && !api_has_newest(server)) {
         if ((wait = wait_new(call, "", has_newest)))
             await_barrier(wait);
         return QE_AGAIN;
     }
-    err = permit_leases(permit, door->reader, LOOP_LEASE_ROWS);
+    err = permit_leases(permit, server->reader, LOOP_LEASE_ROWS);
     if (err != QE_2BIG)
         return err;
     if ((wait = wait_new(call, "", has_looked))) {
         wait->permit = *permit;
         *permit = (struct permit){0};
-        wait->job = (struct door_job){.run = look, .done = look_ends};
-        workers_add(door->lease_checks, &wait->job);
+        wait->job = (struct api_job){.run = look, .done = look_ends};
+        workers_add(server->lease_checks, &wait->job);
     }
     return QE_AGAIN;
 }
@@ -229,7 +229,7 @@ bool gate_lets_pass(struct rpc_call *call)
     }
     if (!call->client || !call->client->is.by_roles)
         return true;
-    err = permit_request(call->wire->door, call->client, call->request, &permit);
+    err = permit_request(call->wire->server, call->client, call->request, &permit);
     if (!err && permit_has_leases(&permit) && call->gate_step != GATE_HAS_LOOKED)
         err = check_leases(call, &permit);
     if (err && err != QE_AGAIN)
@@ -242,21 +242,21 @@ bool gate_lets_pass(struct rpc_call *call)
 /* A call that may have written must not be told that nothing happened. */
 void gate_review(struct rpc_call *call)
 {
-    struct door *door = call->wire->door;
+    struct api_server *server = call->wire->server;
     struct permit permit = {0};
     int err;
 
     if (!call->client || call_may_have_written(call))
         return;
-    err = who_still_counts(door, call->client);
+    err = who_still_counts(server, call->client);
     if (!err && call->state != CALL_UNSEEN && !(call->method->flags & RPC_STREAMS_IN))
-        err = permit_request(door, call->client, call->request, &permit);
+        err = permit_request(server, call->client, call->request, &permit);
     if (err)
         refuse(call, err, permit.as_text);
     permit_fini(&permit);
 }
 
-bool door_may_read(const struct rpc_call *call, const struct store_range *range)
+bool api_may_read(const struct rpc_call *call, const struct store_range *range)
 {
-    return permit_read(call->wire->door, call->client, range);
+    return permit_read(call->wire->server, call->client, range);
 }

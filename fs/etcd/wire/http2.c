@@ -124,8 +124,8 @@ static void http2_received(struct wire_conn *conn, const uint8_t *data, size_t l
     const ssize_t n = nghttp2_session_mem_recv(session_of(conn), data, len);
 
     if (n < 0) {
-        door_complain(conn->wire->door, "dropped %s: %s", conn->caller.from,
-                      nghttp2_strerror((int)n));
+        api_complain(conn->wire->server, "dropped %s: %s", conn->caller.from,
+                     nghttp2_strerror((int)n));
         conn->wire->stats.refused_total++;
         conn_kill(conn);
     } else if (nghttp2_session_want_write(session_of(conn)) ||
@@ -334,7 +334,7 @@ const struct protocol http2_protocol = {
     .reset = http2_reset,
 };
 
-int http2_setup(struct door_wire *wire)
+int http2_setup(struct api_wire *wire)
 {
     struct http2_setup *setup = wire->http2 = calloc(1, sizeof *setup);
     nghttp2_session_callbacks *callbacks;
@@ -359,7 +359,7 @@ int http2_setup(struct door_wire *wire)
     return 0;
 }
 
-void http2_setup_free(struct door_wire *wire)
+void http2_setup_free(struct api_wire *wire)
 {
     if (!wire->http2)
         return;

@@ -29,13 +29,13 @@ enum {
     SWEEP_MS = 500,
 };
 
-bool limits_allow_message(const struct door_wire *wire, size_t len)
+bool limits_allow_message(const struct api_wire *wire, size_t len)
 {
     struct store_glance glance;
 
     if (len <= MESSAGE_EXTRA)
         return true;
-    replica_glance(wire->door->replica, &glance);
+    replica_glance(wire->server->replica, &glance);
     return len - MESSAGE_EXTRA <= (size_t)glance.max_value;
 }
 
@@ -49,7 +49,7 @@ bool limits_allow_call(const struct wire_conn *conn)
 
 bool limits_count_request(struct rpc_call *call, size_t bytes)
 {
-    struct door_wire *wire = call->wire;
+    struct api_wire *wire = call->wire;
     struct wire_conn *conn = call->conn;
     const size_t more = bytes - call->request_bytes; /* modulo, if it is less */
 
@@ -71,7 +71,7 @@ bool limits_count_request(struct rpc_call *call, size_t bytes)
 
 bool limits_allow_start(const struct rpc_call *call)
 {
-    const struct door_wire *wire = call->wire;
+    const struct api_wire *wire = call->wire;
 
     if (call->method->flags & RPC_UNCOUNTED)
         return true;
@@ -116,7 +116,7 @@ void limits_count_unsent(struct wire_conn *conn, size_t more, size_t less)
 
 /* ---- What time brings ---- */
 
-static bool is_pressed(const struct door_wire *wire)
+static bool is_pressed(const struct api_wire *wire)
 {
     return wire->request_bytes > REQUESTS_MAX / 4 * 3 || wire->unsent > UNSENT_MAX ||
            wire->stats.calls >= CALLS_MAX;
@@ -148,8 +148,8 @@ static void sweep_call(struct rpc_call *call, int64_t stalled_before_ns, bool le
 
     if ((call->out.len || call->ended) && call->out_since_ns < stalled_before_ns &&
         !may_pause(call)) {
-        door_complain(call->wire->door, "dropped a call of %s: it does not take its answer",
-                      call->conn->caller.from);
+        api_complain(call->wire->server, "dropped a call of %s: it does not take its answer",
+                     call->conn->caller.from);
         call->wire->stats.refused_total++;
         call->conn->protocol->reset(call);
     } else if (call->ended) {
@@ -163,11 +163,11 @@ static void sweep_call(struct rpc_call *call, int64_t stalled_before_ns, bool le
     }
 }
 
-static void sweep(struct door_wire *wire, int64_t now_ns)
+static void sweep(struct api_wire *wire, int64_t now_ns)
 {
     const int64_t stall_ms =
         is_pressed(wire) ? wire->limits.stall_pressed_ms : wire->limits.stall_ms;
-    const bool leaderless = door_is_leaderless(wire->door);
+    const bool leaderless = api_is_leaderless(wire->server);
     struct wire_conn *const lists[] = {wire->admitted, wire->strangers}, *conn;
     struct rpc_call *call;
 
@@ -180,10 +180,10 @@ static void sweep(struct door_wire *wire, int64_t now_ns)
         }
 }
 
-static void tick(struct door_timer *timer)
+static void tick(struct api_timer *timer)
 {
-    struct door_wire *wire = DOOR_OWNER(timer, struct door_wire, tick);
-    const int64_t now = door_loop_now(wire->door->loop);
+    struct api_wire *wire = API_OWNER(timer, struct api_wire, tick);
+    const int64_t now = api_loop_now(wire->server->loop);
 
     if (now - wire->swept_ns >= SWEEP_MS * MS) {
         wire->swept_ns = now;
@@ -193,10 +193,10 @@ static void tick(struct door_timer *timer)
         limits_begin_ticks(wire);
 }
 
-void limits_begin_ticks(struct door_wire *wire)
+void limits_begin_ticks(struct api_wire *wire)
 {
-    if (!door_timer_runs(&wire->tick))
-        door_timer_start(wire->door->loop, &wire->tick, TICK_MS);
+    if (!api_timer_runs(&wire->tick))
+        api_timer_start(wire->server->loop, &wire->tick, TICK_MS);
 }
 
 /* Tests do not wait for a minute. */
@@ -211,7 +211,7 @@ static int64_t shortened(int64_t ms)
     return ms;
 }
 
-void limits_init(struct door_wire *wire)
+void limits_init(struct api_wire *wire)
 {
     size_t sockets = CONNECTIONS_MAX + STRANGERS_MIN, strangers = STRANGERS_MIN;
     struct rlimit files;

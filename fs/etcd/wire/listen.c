@@ -1,4 +1,4 @@
-/* The sockets at which the door listens. */
+/* The sockets at which the server listens. */
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
@@ -22,9 +22,9 @@ enum {
 };
 
 struct wire_listener {
-    struct door_socket socket;
-    struct door_timer rest;
-    struct door_wire *wire;
+    struct api_socket socket;
+    struct api_timer rest;
+    struct api_wire *wire;
     struct url url;
     bool only_pages; /* it is of etcd-metrics */
     struct sockaddr_storage address;
@@ -36,7 +36,7 @@ struct wire_listener {
 /* `like` has the wire, the URL and only_pages. */
 static int add_listener(const struct wire_listener *like, const void *address, socklen_t len)
 {
-    struct door_wire *wire = like->wire;
+    struct api_wire *wire = like->wire;
     struct wire_listener *all;
 
     for (size_t i = 0; i < wire->n_listeners; i++)
@@ -58,7 +58,7 @@ static int add_listener(const struct wire_listener *like, const void *address, s
 static int resolve_unix(const struct wire_listener *like, struct buf *why)
 {
     const struct url *url = &like->url;
-    const char *mountpoint = like->wire->door->opt->mountpoint;
+    const char *mountpoint = like->wire->server->opt->mountpoint;
     const size_t n = mountpoint ? strlen(mountpoint) : 0;
     struct sockaddr_un address = {.sun_family = AF_UNIX};
 
@@ -83,8 +83,8 @@ static int resolve_tcp(const struct wire_listener *like, struct buf *why)
         return QE_INVAL;
     }
     for (const struct addrinfo *one = all; one && !err; one = one->ai_next) {
-        if (url->scheme == URL_HTTP && !like->only_pages && !like->wire->door->opt->etcd_insecure &&
-            !who_is_loopback(one->ai_addr)) {
+        if (url->scheme == URL_HTTP && !like->only_pages &&
+            !like->wire->server->opt->etcd_insecure && !who_is_loopback(one->ai_addr)) {
             buf_printf(
                 why,
                 "\"%s\" can be reached from other machines, and has no TLS: use https, or set "
@@ -99,7 +99,7 @@ static int resolve_tcp(const struct wire_listener *like, struct buf *why)
     return err;
 }
 
-static int resolve_list(struct door_wire *wire, const char *list, bool only_pages, struct buf *why)
+static int resolve_list(struct api_wire *wire, const char *list, bool only_pages, struct buf *why)
 {
     struct wire_listener like = {.socket.fd = -1, .wire = wire, .only_pages = only_pages};
     int err = 0;
@@ -112,10 +112,10 @@ static int resolve_list(struct door_wire *wire, const char *list, bool only_page
     return err;
 }
 
-int listeners_resolve(struct door_wire *wire, struct buf *why)
+int listeners_resolve(struct api_wire *wire, struct buf *why)
 {
-    const struct fs_options *opt = wire->door->opt;
-    int err = opts_has_door(opt) ? resolve_list(wire, opt->etcd, false, why) : 0;
+    const struct fs_options *opt = wire->server->opt;
+    int err = opts_serves_etcd_api(opt) ? resolve_list(wire, opt->etcd, false, why) : 0;
 
     if (!err)
         err = resolve_list(wire, opt->etcd_metrics, true, why);
@@ -129,19 +129,19 @@ int listeners_resolve(struct door_wire *wire, struct buf *why)
 
 /* ---- Accepting ---- */
 
-static void rested(struct door_timer *timer)
+static void rested(struct api_timer *timer)
 {
-    struct wire_listener *listener = DOOR_OWNER(timer, struct wire_listener, rest);
-    struct door_loop *loop = listener->wire->door->loop;
+    struct wire_listener *listener = API_OWNER(timer, struct wire_listener, rest);
+    struct api_loop *loop = listener->wire->server->loop;
 
-    if (door_loop_watch(loop, &listener->socket, EPOLLIN))
-        door_timer_start(loop, timer, REST_MS);
+    if (api_loop_watch(loop, &listener->socket, EPOLLIN))
+        api_timer_start(loop, timer, REST_MS);
 }
 
-static void accept_some(struct door_socket *socket, uint32_t events)
+static void accept_some(struct api_socket *socket, uint32_t events)
 {
-    struct wire_listener *listener = DOOR_OWNER(socket, struct wire_listener, socket);
-    struct door *door = listener->wire->door;
+    struct wire_listener *listener = API_OWNER(socket, struct wire_listener, socket);
+    struct api_server *server = listener->wire->server;
 
     (void)events;
     for (int i = 0; i < ACCEPTS_PER_TURN; i++) {
@@ -153,10 +153,10 @@ static void accept_some(struct door_socket *socket, uint32_t events)
             continue;
         }
         if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-            door_complain(door, "cannot accept a client at \"%s\": %s", listener->url.text,
-                          strerror(errno));
-            door_loop_watch(door->loop, socket, 0);
-            door_timer_start(door->loop, &listener->rest, REST_MS);
+            api_complain(server, "cannot accept a client at \"%s\": %s", listener->url.text,
+                         strerror(errno));
+            api_loop_watch(server->loop, socket, 0);
+            api_timer_start(server->loop, &listener->rest, REST_MS);
         }
         return;
     }
@@ -186,7 +186,7 @@ static void set_option(int fd, int level, int name, int value)
 
 static bool has_ipv4_twin(const struct wire_listener *listener)
 {
-    const struct door_wire *wire = listener->wire;
+    const struct api_wire *wire = listener->wire;
 
     for (size_t i = 0; i < wire->n_listeners; i++)
         if (wire->listeners[i].address.ss_family == AF_INET &&
@@ -227,16 +227,16 @@ static int open_listener(struct wire_listener *listener)
         close(fd);
         return failure;
     }
-    listener->socket = (struct door_socket){.ready = accept_some, .fd = fd};
+    listener->socket = (struct api_socket){.ready = accept_some, .fd = fd};
     listener->rest.fire = rested;
     if ((local && chmod(listener->url.host, 0666)) || listen(fd, SOMAXCONN) ||
-        door_loop_watch(listener->wire->door->loop, &listener->socket, EPOLLIN))
+        api_loop_watch(listener->wire->server->loop, &listener->socket, EPOLLIN))
         return errno;
     return 0;
 }
 
 /* Whether another address of the same URL listens, or is still to be tried. */
-static bool has_alternative(const struct door_wire *wire, size_t failed)
+static bool has_alternative(const struct api_wire *wire, size_t failed)
 {
     for (size_t i = 0; i < wire->n_listeners; i++)
         if ((i > failed || wire->listeners[i].socket.fd >= 0) &&
@@ -245,7 +245,7 @@ static bool has_alternative(const struct door_wire *wire, size_t failed)
     return false;
 }
 
-int wire_listen(struct door_wire *wire, struct buf *why)
+int wire_listen(struct api_wire *wire, struct buf *why)
 {
     for (size_t i = 0; i < wire->n_listeners; i++) {
         const int failure = open_listener(&wire->listeners[i]);
@@ -262,15 +262,15 @@ int wire_listen(struct door_wire *wire, struct buf *why)
     return 0;
 }
 
-void wire_stop_listening(struct door_wire *wire)
+void wire_stop_listening(struct api_wire *wire)
 {
     for (size_t i = 0; i < wire->n_listeners; i++) {
         struct wire_listener *listener = &wire->listeners[i];
 
         if (listener->socket.fd < 0)
             continue;
-        door_timer_stop(wire->door->loop, &listener->rest);
-        door_loop_watch(wire->door->loop, &listener->socket, 0);
+        api_timer_stop(wire->server->loop, &listener->rest);
+        api_loop_watch(wire->server->loop, &listener->socket, 0);
         if (listener->url.scheme == URL_UNIX)
             unlink(listener->url.host);
         close(listener->socket.fd);

@@ -120,7 +120,7 @@ void head_add(struct request_head *head, const char *name, size_t name_len, cons
 /* ---- Methods ---- */
 
 /* `*counted` is NULL for the first route of a method, and then becomes that route. */
-static int add_route(struct door_wire *wire, const char *path, const struct rpc_method *method,
+static int add_route(struct api_wire *wire, const char *path, const struct rpc_method *method,
                      struct route **counted)
 {
     struct route *route = calloc(1, sizeof *route);
@@ -137,7 +137,7 @@ static int add_route(struct door_wire *wire, const char *path, const struct rpc_
     return QE_NOMEM;
 }
 
-int wire_add_methods(struct door_wire *wire, const struct rpc_method *const *tables)
+int wire_add_methods(struct api_wire *wire, const struct rpc_method *const *tables)
 {
     int err = 0;
 
@@ -152,7 +152,7 @@ int wire_add_methods(struct door_wire *wire, const struct rpc_method *const *tab
     return err;
 }
 
-void routes_free(struct door_wire *wire)
+void routes_free(struct api_wire *wire)
 {
     struct route *route = wire->routes, *next;
 
@@ -196,7 +196,7 @@ static void add_outcomes(const struct route *route, struct buf *out)
             add_sample(route, route->outcomes[code], out);
 }
 
-void wire_series(const struct door_wire *wire, struct buf *out)
+void wire_series(const struct api_wire *wire, struct buf *out)
 {
     series_head(out, "grpc_server_started_total", "counter",
                 "Calls that have begun, by gRPC and by JSON.");
@@ -221,7 +221,7 @@ static const char *json_path(const char *path)
     return NULL;
 }
 
-static struct route *find_route(struct door_wire *wire, const struct request_head *head)
+static struct route *find_route(struct api_wire *wire, const struct request_head *head)
 {
     const bool page = !head->grpc && head->verb == VERB_GET;
     const char *path = head->grpc || page ? head->path : json_path(head->path);
@@ -271,7 +271,7 @@ static bool find_client(struct rpc_call *call, const char *token)
 
 void route_call(struct rpc_call *call, const struct request_head *head)
 {
-    struct door_wire *wire = call->wire;
+    struct api_wire *wire = call->wire;
     struct route *route = find_route(wire, head);
     const bool is_kept_out = call->conn->only_pages && !(route && route->method->flags & RPC_PAGE);
 
@@ -294,15 +294,15 @@ void route_call(struct rpc_call *call, const struct request_head *head)
     } else if (call->method->flags & RPC_PAGE && *head->query &&
                !(call->query = strdup(head->query))) {
         refuse(call, RPC_RESOURCE_EXHAUSTED, TEXT_TOO_MANY);
-    } else if (wire->door->is_shut && !(call->method->flags & RPC_PAGE)) {
+    } else if (wire->server->is_shut && !(call->method->flags & RPC_PAGE)) {
         call_end(call, RPC_UNAVAILABLE, TEXT_NO_LEADER);
     } else if (!(call->method->flags & RPC_ANONYMOUS) && !find_client(call, head->token)) {
         return;
-    } else if (head->needs_leader && door_is_leaderless(wire->door)) {
+    } else if (head->needs_leader && api_is_leaderless(wire->server)) {
         call_end(call, RPC_UNAVAILABLE, TEXT_NO_LEADER);
     } else if (head->timeout_ms == 0) {
         call_end(call, RPC_DEADLINE_EXCEEDED, TEXT_DEADLINE);
     } else if (head->timeout_ms > 0) {
-        door_timer_start(wire->door->loop, &call->deadline, head->timeout_ms);
+        api_timer_start(wire->server->loop, &call->deadline, head->timeout_ms);
     }
 }

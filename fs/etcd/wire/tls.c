@@ -21,13 +21,13 @@ struct stamp { /* tells whether a file has changed */
 };
 
 struct tls_server {
-    struct door *door;
+    struct api_server *api;
     SSL_CTX *context;
     BIO_METHOD *method;
     struct replica_certificate certificate; /* of `context` */
-    struct door_timer timer;
+    struct api_timer timer;
     /* The job's, while it is looking. A worker reads the files, since they may be on a mount. */
-    struct door_job job;
+    struct api_job job;
     struct stamp stamps[N_FILES];
     unsigned n_looks; /* since the files have changed */
     bool is_outdated; /* `context` is not what the files have */
@@ -101,7 +101,7 @@ static SSL_CTX *make_context(const struct fs_options *opt, struct replica_certif
 
 static bool files_changed(struct tls_server *server)
 {
-    const struct fs_options *opt = server->door->opt;
+    const struct fs_options *opt = server->api->opt;
     const char *const paths[N_FILES] = {opt->etcd_cert, opt->etcd_key, opt->etcd_ca, opt->etcd_crl};
     bool changed = false;
 
@@ -118,9 +118,9 @@ static bool files_changed(struct tls_server *server)
     return changed;
 }
 
-static void look_at_files(struct door_job *job, struct store_reader *reader)
+static void look_at_files(struct api_job *job, struct store_reader *reader)
 {
-    struct tls_server *server = DOOR_OWNER(job, struct tls_server, job);
+    struct tls_server *server = API_OWNER(job, struct tls_server, job);
 
     (void)reader;
     if (files_changed(server)) {
@@ -130,7 +130,7 @@ static void look_at_files(struct door_job *job, struct store_reader *reader)
     /* The files are written one after the other, so a failure counts from the second look on. */
     if (server->n_looks++ % LOOKS_PER_READ > (server->is_outdated ? 1 : 0))
         return;
-    server->renewed = make_context(server->door->opt, &server->read, &server->why);
+    server->renewed = make_context(server->api->opt, &server->read, &server->why);
     if (server->renewed && server->is_outdated && !server->read.has_begun) {
         buf_printf(&server->why, "%s", server->read.warning);
         SSL_CTX_free(server->renewed);
@@ -138,9 +138,9 @@ static void look_at_files(struct door_job *job, struct store_reader *reader)
     }
 }
 
-static void looked(struct door_job *job)
+static void looked(struct api_job *job)
 {
-    struct tls_server *server = DOOR_OWNER(job, struct tls_server, job);
+    struct tls_server *server = API_OWNER(job, struct tls_server, job);
     struct replica_certificate *own = &server->certificate;
 
     if (server->renewed) {
@@ -159,16 +159,16 @@ static void looked(struct door_job *job)
     }
     server->renewed = NULL;
     buf_fini(&server->why);
-    replica_tell_certificate(server->door->replica, own);
-    door_timer_start(server->door->loop, &server->timer, LOOK_MS);
+    replica_tell_certificate(server->api->replica, own);
+    api_timer_start(server->api->loop, &server->timer, LOOK_MS);
 }
 
-static void look(struct door_timer *timer)
+static void look(struct api_timer *timer)
 {
-    struct tls_server *server = DOOR_OWNER(timer, struct tls_server, timer);
+    struct tls_server *server = API_OWNER(timer, struct tls_server, timer);
 
-    if (!atomic_load(&server->door->closing))
-        workers_add(server->door->passwords, &server->job);
+    if (!atomic_load(&server->api->closing))
+        workers_add(server->api->passwords, &server->job);
 }
 
 void tls_server_start(struct tls_server *server)
@@ -177,9 +177,9 @@ void tls_server_start(struct tls_server *server)
         return;
     if (*server->certificate.warning)
         log_warn("etcd", "%s", server->certificate.warning);
-    replica_tell_certificate(server->door->replica, &server->certificate);
+    replica_tell_certificate(server->api->replica, &server->certificate);
     server->timer.fire = look;
-    door_timer_start(server->door->loop, &server->timer, LOOK_MS);
+    api_timer_start(server->api->loop, &server->timer, LOOK_MS);
 }
 
 /* ---- Memory in place of a socket ---- */
@@ -214,19 +214,19 @@ static long memory_control(BIO *bio, int command, long number, void *pointer)
     return command == BIO_CTRL_FLUSH;
 }
 
-int tls_server_open(struct door_wire *wire, const char *url, struct buf *why)
+int tls_server_open(struct api_wire *wire, const char *url, struct buf *why)
 {
     struct tls_server *server;
 
-    if (!*wire->door->opt->etcd_cert) {
+    if (!*wire->server->opt->etcd_cert) {
         buf_printf(why, "\"%s\" has https, but etcd-cert is not set", url);
         return QE_INVAL;
     }
     server = wire->tls = calloc(1, sizeof *server);
     if (!server)
         return QE_NOMEM;
-    server->door = wire->door;
-    server->job = (struct door_job){.run = look_at_files, .done = looked};
+    server->api = wire->server;
+    server->job = (struct api_job){.run = look_at_files, .done = looked};
     server->method = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "memory of a connection");
     if (!server->method)
         return QE_NOMEM;
@@ -234,7 +234,7 @@ int tls_server_open(struct door_wire *wire, const char *url, struct buf *why)
     BIO_meth_set_write_ex(server->method, memory_write);
     BIO_meth_set_ctrl(server->method, memory_control);
     files_changed(server);
-    server->context = make_context(wire->door->opt, &server->certificate, why);
+    server->context = make_context(wire->server->opt, &server->certificate, why);
     return server->context ? 0 : QE_INVAL;
 }
 
@@ -242,7 +242,7 @@ void tls_server_close(struct tls_server *server)
 {
     if (!server)
         return;
-    door_timer_stop(server->door->loop, &server->timer);
+    api_timer_stop(server->api->loop, &server->timer);
     SSL_CTX_free(server->context);
     BIO_meth_free(server->method);
     free(server);
@@ -300,8 +300,8 @@ static void fail(struct wire_conn *conn, int err)
     const long verdict = SSL_get_verify_result(conn->tls->ssl);
 
     if (err != SSL_ERROR_ZERO_RETURN) {
-        door_complain(conn->wire->door, "refused %s: TLS: %s", conn->caller.from,
-                      verdict == X509_V_OK ? failure() : X509_verify_cert_error_string(verdict));
+        api_complain(conn->wire->server, "refused %s: TLS: %s", conn->caller.from,
+                     verdict == X509_V_OK ? failure() : X509_verify_cert_error_string(verdict));
         conn->wire->stats.refused_total++;
     }
     conn->tls->shut = true;

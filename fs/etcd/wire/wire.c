@@ -5,21 +5,21 @@
 
 #include "fs/etcd/wire/wire_parts.h"
 
-int wire_make(struct door *door, struct buf *why)
+int wire_make(struct api_server *server, struct buf *why)
 {
-    struct door_wire *wire = door->wire = calloc(1, sizeof *wire);
+    struct api_wire *wire = server->wire = calloc(1, sizeof *wire);
     int err;
 
     if (!wire)
         return QE_NOMEM;
-    wire->door = door;
+    wire->server = server;
     wire->ready_end = &wire->ready;
     limits_init(wire);
     err = listeners_resolve(wire, why);
     return err ? err : http2_setup(wire);
 }
 
-void wire_destroy(struct door_wire *wire)
+void wire_destroy(struct api_wire *wire)
 {
     if (!wire)
         return;
@@ -34,24 +34,24 @@ void wire_destroy(struct door_wire *wire)
     free(wire);
 }
 
-bool wire_has_work(const struct door_wire *wire)
+bool wire_has_work(const struct api_wire *wire)
 {
     return wire->ready || wire->dirty;
 }
 
-bool wire_idle(const struct door_wire *wire)
+bool wire_idle(const struct api_wire *wire)
 {
     return !wire->n_served && !wire->n_at_gate;
 }
 
-void wire_stats(const struct door_wire *wire, struct door_stats *out)
+void wire_stats(const struct api_wire *wire, struct api_stats *out)
 {
     *out = wire->stats;
     out->request_bytes = (int64_t)wire->request_bytes;
     out->unsent_bytes = (int64_t)wire->unsent;
 }
 
-static void each_conn(struct door_wire *wire, void (*visit)(struct wire_conn *conn))
+static void each_conn(struct api_wire *wire, void (*visit)(struct wire_conn *conn))
 {
     struct wire_conn *conn;
 
@@ -73,7 +73,7 @@ static void review(struct wire_conn *conn)
     }
 }
 
-void wire_review(struct door_wire *wire)
+void wire_review(struct api_wire *wire)
 {
     each_conn(wire, review);
 }
@@ -89,7 +89,7 @@ static void end_calls(struct wire_conn *conn)
         conn->protocol->goodbye(conn);
 }
 
-void wire_end_calls(struct door_wire *wire)
+void wire_end_calls(struct api_wire *wire)
 {
     wire_stop_listening(wire);
     wire->closing = true;
@@ -97,7 +97,7 @@ void wire_end_calls(struct door_wire *wire)
     wire_attend(wire);
 }
 
-void wire_hang_up(struct door_wire *wire)
+void wire_hang_up(struct api_wire *wire)
 {
     assert(wire->closing && wire_idle(wire));
     while (wire_has_work(wire)) { /* nothing is read any more, so this ends */

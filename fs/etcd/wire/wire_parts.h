@@ -36,7 +36,7 @@ struct protocol {
     void (*received)(struct wire_conn *conn, const uint8_t *data, size_t len);
     /* Appends what is to be sent, about WIRE_WRITE_SIZE at most. */
     void (*produce)(struct wire_conn *conn, struct buf *out);
-    void (*goodbye)(struct wire_conn *conn); /* the door closes; may be NULL */
+    void (*goodbye)(struct wire_conn *conn); /* the server closes; may be NULL */
     void (*close)(struct wire_conn *conn);   /* the calls are detached already */
 
     void (*has_output)(struct rpc_call *call);  /* it has more to send, or has ended */
@@ -46,8 +46,8 @@ struct protocol {
 extern const struct protocol http2_protocol, http1_protocol;
 
 struct wire_conn {
-    struct door_socket socket;
-    struct door_wire *wire;
+    struct api_socket socket;
+    struct api_wire *wire;
     const struct protocol *protocol; /* NULL until the first bytes tell */
     void *state;                     /* the protocol's */
     struct tls_session *tls;
@@ -59,19 +59,19 @@ struct wire_conn {
     size_t n_calls;
     uint64_t turn; /* in this turn the services have got `n_delivered` of its messages */
     unsigned n_delivered;
-    size_t request_bytes;    /* of its calls */
-    size_t unsent;           /* of its calls, and of `pending` */
-    struct buf pending;      /* what the socket has not taken */
-    size_t pending_counted;  /* as much of it is in `unsent` */
-    struct door_timer timer; /* closes it: a handshake takes too long, or nothing is taken */
-    bool awaits_head;        /* the timer runs for a handshake, or the head of a request */
-    bool only_pages;         /* it gets metrics and probes, and nothing else */
-    bool admitted;           /* it has had a call of a known client */
-    bool holds_calls;        /* some calls wait until less is unsent */
-    bool deaf;               /* the protocol wants no input now */
-    bool ending;             /* it is closed when all is written */
-    bool dead;               /* it is closed at the end of the turn */
-    bool dirty;              /* it is in wire.dirty */
+    size_t request_bytes;   /* of its calls */
+    size_t unsent;          /* of its calls, and of `pending` */
+    struct buf pending;     /* what the socket has not taken */
+    size_t pending_counted; /* as much of it is in `unsent` */
+    struct api_timer timer; /* closes it: a handshake takes too long, or nothing is taken */
+    bool awaits_head;       /* the timer runs for a handshake, or the head of a request */
+    bool only_pages;        /* it gets metrics and probes, and nothing else */
+    bool admitted;          /* it has had a call of a known client */
+    bool holds_calls;       /* some calls wait until less is unsent */
+    bool deaf;              /* the protocol wants no input now */
+    bool ending;            /* it is closed when all is written */
+    bool dead;              /* it is closed at the end of the turn */
+    bool dirty;             /* it is in wire.dirty */
     struct wire_conn *prev, *next, *next_dirty;
 };
 
@@ -93,7 +93,7 @@ enum call_state {
 enum call_input { INPUT_OPEN, INPUT_ENDED, INPUT_END_TOLD };
 
 struct rpc_call {
-    struct door_wire *wire;
+    struct api_wire *wire;
     struct wire_conn *conn; /* NULL: the protocol has let go of it */
     const struct rpc_method *method;
     int64_t *outcomes; /* the counters of its method, by enum rpc_code; NULL: it has none */
@@ -102,7 +102,7 @@ struct rpc_call {
     enum call_body body;
     bool chunked;      /* HTTP/1.1: each message of a stream is a chunk */
     bool needs_leader; /* the metadata `hasleader` */
-    struct door_timer deadline;
+    struct api_timer deadline;
     char *query; /* of a page; owned; NULL: none */
 
     struct buf in; /* the request's bytes; those before `in_pos` are used up */
@@ -148,8 +148,8 @@ struct wire_limits {
     int64_t handshake_ms, stall_ms, stall_pressed_ms;
 };
 
-struct door_wire {
-    struct door *door;
+struct api_wire {
+    struct api_server *server;
     struct wire_limits limits;
     struct wire_listener *listeners;
     size_t n_listeners;
@@ -165,8 +165,8 @@ struct door_wire {
     size_t n_served;  /* calls that a service has */
     size_t n_at_gate; /* barriers and jobs that gate.c waits for */
     size_t request_bytes, unsent;
-    struct door_stats stats;
-    struct door_timer tick;
+    struct api_stats stats;
+    struct api_timer tick;
     int64_t swept_ns;
     uint64_t turn;
     bool closing;
@@ -177,12 +177,12 @@ struct door_wire {
 
 /* ---- listen.c ---- */
 
-int listeners_resolve(struct door_wire *wire, struct buf *why);
+int listeners_resolve(struct api_wire *wire, struct buf *why);
 
 /* ---- conn.c ---- */
 
 /* Takes the socket, also on failure. */
-void conn_accept(struct door_wire *wire, int fd, bool tls, bool only_pages);
+void conn_accept(struct api_wire *wire, int fd, bool tls, bool only_pages);
 /* The connection has something to write, or its `deaf` or `ending` has changed. */
 void conn_touch(struct wire_conn *conn);
 void conn_kill(struct wire_conn *conn);
@@ -214,7 +214,7 @@ void head_add(struct request_head *head, const char *name, size_t name_len, cons
               size_t len);
 /* Finds the call's method and client, or ends the call with the reason why not. */
 void route_call(struct rpc_call *call, const struct request_head *head);
-void routes_free(struct door_wire *wire);
+void routes_free(struct api_wire *wire);
 
 /* ---- gate.c ---- */
 
@@ -270,9 +270,9 @@ const char *call_content_type(const struct rpc_call *call);
 
 /* ---- limits.c ---- */
 
-void limits_init(struct door_wire *wire);
-void limits_begin_ticks(struct door_wire *wire);
-bool limits_allow_message(const struct door_wire *wire, size_t len);
+void limits_init(struct api_wire *wire);
+void limits_begin_ticks(struct api_wire *wire);
+bool limits_allow_message(const struct api_wire *wire, size_t len);
 /* Whether the connection may open another call. */
 bool limits_allow_call(const struct wire_conn *conn);
 /* Counts what the call's request takes now. False: that is too much. */
@@ -288,12 +288,12 @@ void limits_count_unsent(struct wire_conn *conn, size_t more, size_t less);
 
 /* ---- http2.c ---- */
 
-int http2_setup(struct door_wire *wire);
-void http2_setup_free(struct door_wire *wire);
+int http2_setup(struct api_wire *wire);
+void http2_setup_free(struct api_wire *wire);
 
 /* ---- tls.c ---- */
 
-int tls_server_open(struct door_wire *wire, const char *url, struct buf *why);
+int tls_server_open(struct api_wire *wire, const char *url, struct buf *why);
 void tls_server_start(struct tls_server *server); /* when the member runs; NULL is fine */
 void tls_server_close(struct tls_server *server);
 bool tls_begin(struct wire_conn *conn);

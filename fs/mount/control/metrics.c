@@ -4,7 +4,7 @@
 #include "fs/mount/control/control.h"
 #include "fs/mount/control/state.h"
 #include "fs/mount/control/tree.h"
-#include "fs/etcd/door.h"
+#include "fs/etcd/server.h"
 #include "fs/mount/inotify/replay.h"
 #include "fs/common/report/series.h"
 #include "fs/mount/stream/feed.h"
@@ -63,8 +63,8 @@ int control__read_metrics(const struct service *sv, const char *child, struct bu
     /* This common name gets a label, since other programs export it, too. */
     buf_printf(out, "# HELP process_resident_memory_bytes Resident memory size in bytes.\n# TYPE process_resident_memory_bytes gauge\n"
                            "process_resident_memory_bytes{member=\"%u\"} %" PRId64 "\n", f.status.member, series_resident_bytes());
-    if (opts_has_door(fs->opt))
-        door_series(fs->door, out);
+    if (opts_serves_etcd_api(fs->opt))
+        api_series(fs->api_server, out);
     return 0;
 }
 
@@ -110,5 +110,5 @@ void control_serve_metrics(struct fs *fs)
 {
     pthread_mutex_init(&fs->control->scrape.lock, NULL);
     cond_init(&fs->control->scrape.answered);
-    door_add_series(fs->door, add_scrape, fs);
+    api_server_add_series(fs->api_server, add_scrape, fs);
 }

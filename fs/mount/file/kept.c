@@ -46,7 +46,7 @@ struct kept {
     uint64_t heard;
     int64_t now_ns;            /* when the lock was taken */
     int64_t by_time_ns;        /* until then all fences end by time */
-    int64_t door_ns;           /* until then etcd's clients count as writing */
+    int64_t api_ns;            /* until then etcd's clients count as writing */
     int64_t moves_ns;          /* until then a rename may have taken grants to another `top` */
     _Atomic int64_t wanted_ns; /* until then grants count as wanted; read without the lock */
     struct slot all;           /* what holds for every key */
@@ -123,7 +123,7 @@ void kept_close(struct fs *fs)
 bool kept_wants_top(struct fs *fs)
 {
     struct kept *k = lock(fs);
-    const bool wants = k->now_ns < k->door_ns;
+    const bool wants = k->now_ns < k->api_ns;
 
     unlock(k);
     return wants;
@@ -281,7 +281,7 @@ static void take_below(struct kept *k, uint64_t index, const uint64_t *keys, siz
 {
     bool is_kept = k->now_ns < k->moves_ns;
 
-    k->door_ns = k->now_ns + QUIET_NS;
+    k->api_ns = k->now_ns + QUIET_NS;
     for (size_t i = 0; i < n; i++) {
         struct slot *s = slot_of(k, keys[i]);
 

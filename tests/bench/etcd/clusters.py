@@ -161,7 +161,7 @@ class Mount(Cluster):
         subprocess.run(["fusermount3", "-uqz", self.mount(member)], check=False)
 
 
-class Door(Mount):
+class ApiServer(Mount):
     """quorumfs with a mount and etcd's API."""
 
     def command(self, member: int) -> list[str]:

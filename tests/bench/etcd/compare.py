@@ -20,7 +20,7 @@ from typing import Iterator, Optional
 
 sys.dont_write_bytecode = True
 import zones
-from clusters import Cluster, Door, Etcd, Failure, Mount, post
+from clusters import Cluster, ApiServer, Etcd, Failure, Mount, post
 
 Figures = dict[str, float]  # of one run, as tests/bench/measure.c prints them
 PAUSE_SECONDS = 0.4  # after a run: a server does what it has put off
@@ -204,7 +204,7 @@ class Bench:
 
     def run(self, case: Case) -> list[list[Figures]]:
         """The runs of quorumfs, and those of what it is compared with."""
-        kind = Mount if case.files else Door
+        kind = Mount if case.files else ApiServer
         systems: list[System] = [(kind, str(self.options.build / "fs/quorumfs"))]
         systems += [(kind, self.options.other) if self.options.other else (Etcd, self.options.etcd)]
         if case.name == "memory":

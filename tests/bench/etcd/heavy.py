@@ -21,7 +21,7 @@ from etcd3 import etcdrpc as pb  # type: ignore
 from etcd3.etcdrpc.kv_pb2 import KeyValue  # type: ignore
 
 sys.dont_write_bytecode = True
-from clusters import Cluster, Door, Etcd, Failure, post
+from clusters import Cluster, ApiServer, Etcd, Failure, post
 
 PATIENCE_SECONDS = 600
 QUIET_SECONDS = 0.3  # a server does what it has put off
@@ -180,7 +180,7 @@ def medians_of(runs: Sequence[tuple[float, float]]) -> tuple[float, float]:
 
 
 def table_row(name: str, options: argparse.Namespace, folder: Path) -> str:
-    programs: dict[type[Cluster], str] = {Door: str(options.build / "fs/quorumfs")}
+    programs: dict[type[Cluster], str] = {ApiServer: str(options.build / "fs/quorumfs")}
     if name not in ONLY_OURS:
         programs[Etcd] = options.etcd
     runs = [

@@ -1,20 +1,20 @@
-/* What the parts of the door share. All is for the loop's thread, unless it says so. */
-#ifndef QFS_FS_ETCD_BASE_DOOR_PARTS_H
-#define QFS_FS_ETCD_BASE_DOOR_PARTS_H
+/* What the parts of the server share. All is for the loop's thread, unless it says so. */
+#ifndef QFS_FS_ETCD_BASE_SERVER_INTERNAL_H
+#define QFS_FS_ETCD_BASE_SERVER_INTERNAL_H
 
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "fs/etcd/door.h"
+#include "fs/etcd/server.h"
 #include "fs/etcd/base/loop.h"
 #include "fs/etcd/base/rpc.h"
 #include "fs/common/settings/opts.h"
 #include "replica/replica.h"
 
-struct door {
+struct api_server {
     struct replica *replica;
     struct store_reader *reader; /* the loop's; no transaction stays open across a callback */
-    struct door_loop *loop;
+    struct api_loop *loop;
     int timeout_ms;            /* the member's setting */
     bool read_only;            /* the mount's option `ro` */
     struct keyspace *keyspace; /* the state of the services that work on keys and leases; NULL: only
@@ -27,7 +27,7 @@ struct door {
     uint32_t member;              /* this member's id */
     bool is_shut;                 /* a reader's, until its first barrier: only pages are served */
     char urls[REPLICA_URLS_SIZE]; /* for MemberList, with blanks between them */
-    struct door_wire *wire;       /* listeners, connections and calls */
+    struct api_wire *wire;        /* listeners, connections and calls */
     struct who *who;              /* users */
     bool rights_changed;          /* since the last turn: watchers have to be checked again */
     /* Each kind of slow work has threads of its own, so that it delays no other kind. */
@@ -36,7 +36,7 @@ struct door {
     size_t n_snapshots;      /* that are being made or sent */
     atomic_bool closing;     /* any thread: long jobs give up */
     int64_t n_failed_writes; /* that found no leader, or timed out */
-    int64_t quiet_until_ns;  /* door_complain */
+    int64_t quiet_until_ns;  /* api_complain */
     struct {                 /* the last write that the quota has refused */
         int64_t until_ns;    /* it is an alarm so long, */
         int64_t room;        /* unless the quota has more bytes left than these */
@@ -44,14 +44,14 @@ struct door {
     bool turns_keys_on;     /* it still tries to turn the keys on */
     size_t n_waiting_tasks; /* that wait for the member, or for a read */
     /* who/ calls this when a user has changed. The transport then checks its calls again. */
-    void (*review_calls)(struct door_wire *wire);
+    void (*review_calls)(struct api_wire *wire);
 
     pthread_mutex_t stats_lock;
-    struct door_stats stats; /* any thread, with that lock */
+    struct api_stats stats; /* any thread, with that lock */
 };
 
 /* Who a client is. */
-struct door_client {
+struct api_client {
     uint32_t uid, gid;
     const uint32_t *groups; /* all of them, `gid` too */
     size_t n_groups;
@@ -62,36 +62,36 @@ struct door_client {
     bool privileged; /* it is root or the member's user, or has the role root; the loop's */
 };
 /* It lives as long as the call, and other threads may read it. Not for RPC_ANONYMOUS. */
-const struct door_client *door_client(const struct rpc_call *call);
+const struct api_client *api_client(const struct rpc_call *call);
 /* Whether the client's roles let it read a range. True for a client without roles. */
 struct store_range;
-bool door_may_read(const struct rpc_call *call, const struct store_range *range);
+bool api_may_read(const struct rpc_call *call, const struct store_range *range);
 
 /* Whether no leader has been heard of for a while. */
-bool door_is_leaderless(struct door *door);
+bool api_is_leaderless(struct api_server *server);
 /* Whether the store is known to have all that was committed before. Never on a reader. */
-bool door_has_newest(struct door *door);
+bool api_has_newest(struct api_server *server);
 /* 0, or why a command is known to fail now. */
-int door_may_write(struct door *door);
+int api_may_write(struct api_server *server);
 
 /* The quota has refused a write. */
-void door_note_no_space(struct door *door);
+void api_note_no_space(struct api_server *server);
 
 /* The header of a response. Any thread. */
-void door_header(struct door *door, int64_t revision, Etcdserverpb__ResponseHeader *out);
+void api_header(struct api_server *server, int64_t revision, Etcdserverpb__ResponseHeader *out);
 
 /* A job that takes too long for the loop. It stays at its address until `done`. */
-struct door_job {
-    void (*run)(struct door_job *job, struct store_reader *reader); /* on a worker's thread */
-    void (*done)(struct door_job *job);                             /* afterwards, on the loop */
-    struct door_mail mail;                                          /* the workers' own */
-    struct workers_pool *pool;                                      /* likewise */
+struct api_job {
+    void (*run)(struct api_job *job, struct store_reader *reader); /* on a worker's thread */
+    void (*done)(struct api_job *job);                             /* afterwards, on the loop */
+    struct api_mail mail;                                          /* the workers' own */
+    struct workers_pool *pool;                                     /* likewise */
 };
-void door_work(struct door *door, struct door_job *job);
+void api_work(struct api_server *server, struct api_job *job);
 
 /* Logs a warning about a client. Clients cannot flood the log: beyond a burst, one line a second is
  * written. */
-void door_complain(struct door *door, const char *format, ...)
+void api_complain(struct api_server *server, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 #endif

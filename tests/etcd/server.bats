@@ -1,11 +1,11 @@
 #!/usr/bin/env bats
-# The door of one member: where it listens, and the calls that are not about keys.
+# The API server of one member: where it listens, and the calls that are not about keys.
 
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 
-setup_file() { door_file; }
+setup_file() { api_file; }
 teardown_file() { unmount_file; }
 setup() { enter_test; }
 teardown() { leave_test; }

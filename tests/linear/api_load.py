@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Clients of etcd's API that work on the files of linload, and write its lines for lincheck.
 
-    door_load.py OUT SEED CLIENTS OPS GROUPS PAUSE_MS TREE HOST:PORT...
+    api_load.py OUT SEED CLIENTS OPS GROUPS PAUSE_MS TREE HOST:PORT...
 
 The arguments are those of `linload run`. The clients have the numbers from 50 on. A write has an
 unknown outcome only after "request timed out" or a broken connection. Any other error claims
@@ -57,7 +57,7 @@ def attempts(what: str) -> Iterator[None]:
     raise TimeoutError(f"gave up waiting for {what}")
 
 
-class Door:
+class ApiServer:
     def __init__(self, address: str) -> None:
         self.address = address
         self.connection = http.client.HTTPConnection(address, timeout=PATIENCE_S)
@@ -94,8 +94,8 @@ class Door:
 
 
 class Client:
-    def __init__(self, me: int, door: Door, tree: str, out: TextIO) -> None:
-        self.me, self.door, self.tree, self.out = me, door, tree, out
+    def __init__(self, me: int, server: ApiServer, tree: str, out: TextIO) -> None:
+        self.me, self.server, self.tree, self.out = me, server, tree, out
         self.values = itertools.count(me + 2, 100)  # as client_new_value
         self.group = self.start = 0
 
@@ -107,12 +107,12 @@ class Client:
         print(self.group, self.me, self.start, end, line, file=self.out, flush=True)
 
     def read(self, name: int) -> Json:
-        kvs = self.door.ask("range", {"key": self.key(name)}).get("kvs")
+        kvs = self.server.ask("range", {"key": self.key(name)}).get("kvs")
         return kvs[0] if kvs else {}
 
     def write(self, call: str, request: Json, line_if_unknown: str) -> Json:
         try:
-            return self.door.ask(call, request)
+            return self.server.ask(call, request)
         except Unknown:
             self.record(line_if_unknown, known=False)
             raise
@@ -179,7 +179,7 @@ class Watcher:
     def __init__(self, addresses: list[str], tree: str) -> None:
         self.addresses, self.tree = addresses, tree
         self.end_key = encode(f"/{tree}/end")
-        first = Door(addresses[0]).insist("range", all_below(tree))
+        first = ApiServer(addresses[0]).insist("range", all_below(tree))
         self.keys = {kv["key"]: kv for kv in first.get("kvs", [])}
         self.revision = int(first["header"]["revision"])
         self.events = self.streams = 0
@@ -198,10 +198,10 @@ class Watcher:
         self.revision = max([self.revision, *revisions])
         self.events += len(events)
 
-    def follow(self, door: Door) -> None:
+    def follow(self, server: ApiServer) -> None:
         request = {**all_below(self.tree), "start_revision": self.revision + 1, "prev_kv": True}
-        door.connection.request("POST", "/v3/watch", json.dumps({"create_request": request}))
-        for line in door.connection.getresponse():
+        server.connection.request("POST", "/v3/watch", json.dumps({"create_request": request}))
+        for line in server.connection.getresponse():
             if not line.endswith(b"\n") or "error" in (message := json.loads(line)):
                 return
             self.streams += "created" in message["result"]
@@ -211,15 +211,17 @@ class Watcher:
 
     def run(self) -> None:
         for address in itertools.cycle(self.addresses):
-            door = Door(address)
-            door.connect()
+            server = ApiServer(address)
+            server.connect()
             try:
-                self.follow(door)
+                self.follow(server)
             except BROKEN:
                 pass
             if self.end_key in self.keys:
                 break
-        last = Door(address).insist("range", {**all_below(self.tree), "revision": self.revision})
+        last = ApiServer(address).insist(
+            "range", {**all_below(self.tree), "revision": self.revision}
+        )
         assert self.keys == {kv["key"]: kv for kv in last["kvs"]}, "the events do not add up"
 
 
@@ -231,7 +233,7 @@ def main() -> None:
     def work(i: int) -> None:
         me, dice = FIRST_CLIENT + i, random.Random(seed * 1000 + i)
         with open(f"{out}.{me}", "w", encoding="ascii") as lines:
-            client = Client(me, Door(addresses[i % len(addresses)]), tree, lines)
+            client = Client(me, ApiServer(addresses[i % len(addresses)]), tree, lines)
             for _ in range(ops * groups // clients):
                 client.one(dice.randrange(groups), dice)
                 time.sleep(dice.uniform(0, 2 * pause_ms / 1000))
@@ -242,7 +244,7 @@ def main() -> None:
         try:
             list(threads.map(work, range(clients)))
         finally:
-            Door(addresses[0]).insist("put", {"key": watcher.end_key})
+            ApiServer(addresses[0]).insist("put", {"key": watcher.end_key})
         watching.result()
     print(f"the watcher got {watcher.events} events in {watcher.streams} streams")
 

@@ -1,36 +1,36 @@
 # shellcheck shell=bash
 # Members that serve etcd's API on free ports of loopback. Loaded behind harness and cluster:
 #
-#     setup_file() { door_file; }            # as mount_file; $ETCD is HOST:PORT of its door
-#     setup_file() { door_cluster_file 3; }  # as cluster_file; $E1, $E2, $E3; $ETCD is $E1
+#     setup_file() { api_file; }            # as mount_file; $ETCD is HOST:PORT of its API server
+#     setup_file() { api_cluster_file 3; }  # as cluster_file; $E1, $E2, $E3; $ETCD is $E1
 #
-# A member that is started again has the same door. ETCD=$E2 ctl ... talks to another member.
+# A member that is started again has the same API server. ETCD=$E2 ctl ... talks to another member.
 
 # The interpreter that has Debian's modules.
 export DEBIAN_PYTHON=/usr/bin/python3
 
-door_port() {
+api_port() {
     local port
     port=$(next_ports)
     until port_is_free "$port"; do port=$((port + 1)); done
     echo "$port"
 }
 
-door_file() { # door_file [OPTION of mount...]
+api_file() { # api_file [OPTION of mount...]
     root_file || return 1
-    ETCD=127.0.0.1:$(door_port)
+    ETCD=127.0.0.1:$(api_port)
     export ETCD QUORUMFS_ETCD=http://$ETCD
     daemon_start "$@"
 }
 
-door_cluster_file() { # door_cluster_file N [OPTION of init...]
+api_cluster_file() { # api_cluster_file N [OPTION of init...]
     local id
     export CLUSTER_SIZE=$1
     root_file || return 1
     allow_coming_and_going
     cluster_init "${@:2}" || return 1
     for id in $(members); do
-        ETCD=127.0.0.1:$(door_port)
+        ETCD=127.0.0.1:$(api_port)
         export "E$id=$ETCD"
         echo "etcd = http://$ETCD" >>"$QFS_ROOT/d$id/quorumfs.conf"
     done
@@ -99,8 +99,8 @@ certificate() {
 # rude CASE [ARGUMENT...]: a client that misbehaves.
 rude() { within 60 "$DEBIAN_PYTHON" "$QFS_LIB/../etcd/rude.py" "$1" "$ETCD" "${@:2}" 3>&-; }
 
-# door_metric NAME: quorumfs_etcd_NAME of the member at $MNT.
-door_metric() { sed -n "s/^quorumfs_etcd_$1 //p" "$MNT/.quorum/metrics"; }
+# api_metric NAME: quorumfs_etcd_NAME of the member at $MNT.
+api_metric() { sed -n "s/^quorumfs_etcd_$1 //p" "$MNT/.quorum/metrics"; }
 
 # series NAME: the value of that series of GET /metrics at $ETCD.
 series() { get /metrics | awk -v name="$1" '$1 == name { print $2 }'; }

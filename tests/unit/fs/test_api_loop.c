@@ -1,4 +1,4 @@
-/* Mail that the door's loop expects: it wakes once for all of it, and none waits for long. */
+/* Mail that the API server's loop expects: it wakes once for all of it, and none waits for long. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,58 +18,58 @@ int __wrap_eventfd_write(int fd, uint64_t value)
     return __real_eventfd_write(fd, value);
 }
 
-static void count(struct door_mail *mail)
+static void count(struct api_mail *mail)
 {
     (void)mail;
     n_run++;
 }
 
-static void turn(struct door_loop *loop)
+static void turn(struct api_loop *loop)
 {
-    door_loop_wait(loop, false);
-    door_loop_handle(loop);
+    api_loop_wait(loop, false);
+    api_loop_handle(loop);
 }
 
-static struct door_loop *expecting(int n)
+static struct api_loop *expecting(int n)
 {
-    struct door_loop *loop;
+    struct api_loop *loop;
 
     n_run = n_rings = 0;
-    assert_int_equal(door_loop_open(&loop), 0);
+    assert_int_equal(api_loop_open(&loop), 0);
     while (n-- > 0)
-        door_loop_expect(loop);
+        api_loop_expect(loop);
     return loop;
 }
 
 static void the_last_answer_wakes(void **state)
 {
-    struct door_mail mail[] = {{.run = count}, {.run = count}};
-    struct door_loop *loop = expecting(2);
+    struct api_mail mail[] = {{.run = count}, {.run = count}};
+    struct api_loop *loop = expecting(2);
 
     (void)state;
-    door_loop_post_expected(loop, &mail[0]);
+    api_loop_post_expected(loop, &mail[0]);
     assert_int_equal(n_rings, 0);
-    door_loop_post_expected(loop, &mail[1]);
+    api_loop_post_expected(loop, &mail[1]);
     assert_int_equal(n_rings, 1);
     turn(loop);
     assert_int_equal(n_run, 2);
-    door_loop_close(loop);
+    api_loop_close(loop);
 }
 
 static void a_missing_answer_holds_up_no_other(void **state)
 {
-    struct door_mail mail[] = {{.run = count}, {.run = count}};
-    struct door_loop *loop = expecting(3);
+    struct api_mail mail[] = {{.run = count}, {.run = count}};
+    struct api_loop *loop = expecting(3);
 
     (void)state;
-    door_loop_post_expected(loop, &mail[0]);
+    api_loop_post_expected(loop, &mail[0]);
     turn(loop);
     assert_int_equal(n_run, 1);
-    door_loop_post_expected(loop, &mail[1]);
+    api_loop_post_expected(loop, &mail[1]);
     assert_int_equal(n_rings, 1);
     turn(loop);
     assert_int_equal(n_run, 2);
-    door_loop_close(loop);
+    api_loop_close(loop);
 }
 
 int main(void)

@@ -4,13 +4,13 @@
 
 load ../lib/harness
 load ../lib/cluster
-load ../lib/door
+load ../lib/api
 load ../lib/trouble
 
 setup_file() {
     export QFS_TIMEOUTS=wanted
     ! is_timed || export QUORUMFS_TIMEOUT=2s
-    door_cluster_file 3
+    api_cluster_file 3
     allow_log 'commit: commit of .* failed: (timed out without a quorum|input/output error)'
     allow_log 'commit: uncommitted changes to .* are lost: the member stops'
     allow_log 'replay: replaced a worker that was stuck'
@@ -21,11 +21,11 @@ teardown() { leave_cluster_test; }
 
 # load_both TREE SEED OPS GROUPS FIRST: the watcher begins at member FIRST.
 load_both() {
-    local history=$QFS_ROOT/$1 doors=("$E1" "$E2" "$E3") files status=0
+    local history=$QFS_ROOT/$1 servers=("$E1" "$E2" "$E3") files status=0
     within 300 linload run "$history" "$2" 2 "$3" "$4" 20 "$1" "$M1" "$M2" "$M3" 3>&- &
     files=$!
-    within 300 "$BATS_TEST_DIRNAME/door_load.py" "$history" "$2" 2 "$3" "$4" 20 "$1" \
-        "${doors[@]:$5-1}" "${doors[@]:0:$5-1}" >"$history-watcher" 3>&- || status=1
+    within 300 "$BATS_TEST_DIRNAME/api_load.py" "$history" "$2" 2 "$3" "$4" 20 "$1" \
+        "${servers[@]:$5-1}" "${servers[@]:0:$5-1}" >"$history-watcher" 3>&- || status=1
     wait "$files" && return $status
 }
 
