@@ -8,14 +8,14 @@ add_library(qfs_fs STATIC
     cmd/admin/member_change.c
     cmd/admin/member_list.c
     cmd/admin/members.c
-    cmd/admin/parts.c
+    cmd/admin/listed_tokens.c
     cmd/admin/readers.c
     cmd/admin/secret_file.c
     cmd/admin/status.c
     cmd/admin/stop.c
     cmd/admin/token.c
     cmd/admin/token_list.c
-    cmd/admin/token_rules.c
+    cmd/admin/token_edit.c
     cmd/admin/verify.c
     cmd/base/child.c
     cmd/base/cleanup.c
@@ -172,7 +172,7 @@ add_library(qfs_fs STATIC
     service/control/lines.c
     service/control/members.c
     service/control/old_tokens.c
-    service/control/parts.c
+    service/control/tokens.c
     service/control/readers.c
     service/control/status.c
     service/control/token_file.c

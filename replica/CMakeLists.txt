@@ -4,12 +4,12 @@ file(MAKE_DIRECTORY ${REPLICA_GEN})
 add_custom_command(OUTPUT ${REPLICA_GEN}/peer.pb-c.c ${REPLICA_GEN}/peer.pb-c.h
     COMMAND ${PROTOC_C} --c_out=${REPLICA_GEN} --proto_path=${CMAKE_CURRENT_SOURCE_DIR}/net peer.proto
     DEPENDS net/peer.proto VERBATIM)
-set(PARTS_GEN ${CMAKE_CURRENT_BINARY_DIR}/parts)
-file(MAKE_DIRECTORY ${PARTS_GEN})
-add_custom_command(OUTPUT ${PARTS_GEN}/parts.pb-c.c ${PARTS_GEN}/parts.pb-c.h
-    COMMAND ${PROTOC_C} --c_out=${PARTS_GEN} --proto_path=${CMAKE_CURRENT_SOURCE_DIR}/parts parts.proto
-    DEPENDS parts/parts.proto VERBATIM)
-set_source_files_properties(${REPLICA_GEN}/peer.pb-c.c ${PARTS_GEN}/parts.pb-c.c PROPERTIES COMPILE_OPTIONS -w)
+set(TOKENS_GEN ${CMAKE_CURRENT_BINARY_DIR}/tokens)
+file(MAKE_DIRECTORY ${TOKENS_GEN})
+add_custom_command(OUTPUT ${TOKENS_GEN}/tokens.pb-c.c ${TOKENS_GEN}/tokens.pb-c.h
+    COMMAND ${PROTOC_C} --c_out=${TOKENS_GEN} --proto_path=${CMAKE_CURRENT_SOURCE_DIR}/tokens tokens.proto
+    DEPENDS tokens/tokens.proto VERBATIM)
+set_source_files_properties(${REPLICA_GEN}/peer.pb-c.c ${TOKENS_GEN}/tokens.pb-c.c PROPERTIES COMPILE_OPTIONS -w)
 
 add_library(qfs_replica STATIC
     loop.c
@@ -136,30 +136,30 @@ add_library(qfs_replica STATIC
     relay/search.c
     relay/stream.c
     join/base32.c
-    parts/absent.c
-    parts/answer.c
-    parts/audit.c
-    parts/caller.c
-    parts/copy.c
-    parts/grant.c
-    parts/job.c
-    parts/life.c
-    parts/line.c
-    parts/listing.c
-    parts/members.c
-    parts/put.c
-    parts/round.c
-    parts/rules.c
-    parts/rules_file.c
-    parts/scan.c
-    parts/talk.c
-    parts/tell.c
-    parts/thread.c
-    parts/view.c
-    parts/visitor.c
-    parts/workers.c
-    ${PARTS_GEN}/parts.pb-c.c
-    ${PARTS_GEN}/parts.pb-c.h
+    tokens/absent.c
+    tokens/answer.c
+    tokens/audit.c
+    tokens/caller.c
+    tokens/copy.c
+    tokens/active_token.c
+    tokens/job.c
+    tokens/life.c
+    tokens/access_token.c
+    tokens/listing.c
+    tokens/members.c
+    tokens/put.c
+    tokens/round.c
+    tokens/rules.c
+    tokens/rules_file.c
+    tokens/scan.c
+    tokens/talk.c
+    tokens/tell.c
+    tokens/thread.c
+    tokens/view.c
+    tokens/visitor.c
+    tokens/workers.c
+    ${TOKENS_GEN}/tokens.pb-c.c
+    ${TOKENS_GEN}/tokens.pb-c.h
     ${REPLICA_GEN}/peer.pb-c.c
     ${REPLICA_GEN}/peer.pb-c.h)
 target_include_directories(qfs_replica PUBLIC ${PROJECT_BINARY_DIR})

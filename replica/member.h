@@ -54,7 +54,7 @@
 #include "replica/quorum/tenure.h"
 #include "replica/quorum/transfer.h"
 #include "replica/replica.h"
-#include "replica/parts/parts.h"
+#include "replica/tokens/token_server.h"
 #include "replica/rewrite.h"
 
 enum {
@@ -160,7 +160,7 @@ struct replica {
     struct copies copies;         /* of our database, for others */
     struct install install;       /* of another's database, in place of ours */
     struct mend mend;             /* when a member needs that although its log is whole */
-    struct parts *parts;          /* owned; the machines that have a line */
+    struct token_server *token_server;          /* owned; the machines that have a token */
     struct scrub scrub;           /* looks for damage */
     struct rewrite rewrite;       /* of our database */
     struct disk_use disk;         /* what it has room for */

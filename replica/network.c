@@ -269,7 +269,7 @@ static bool hook_closed(void *data)
 
 static void hook_part(void *data, int fd)
 {
-    parts_take(data, fd);
+    token_server_take(data, fd);
 }
 
 static int hook_level(void *data)

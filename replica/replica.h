@@ -539,7 +539,7 @@ struct replica_roll {
  * QE_SHUTDOWN. Any thread. */
 void replica_roll_call(struct replica *r, struct replica_roll *roll);
 
-/* Appends today's members as a line qfm1 (parts/line.h). QE_NODATA: none has a key and an address. Any thread. */
+/* Appends today's members as a line qfm1 (tokens/access_token.h). QE_NODATA: none has a key and an address. Any thread. */
 int replica_members_line(struct replica *r, struct buf *out);
 
 /* Appends a line if files of access tokens are invalid. It follows a change within about a second. Any thread, cheap. */

@@ -540,9 +540,9 @@ static struct replica *member_new(const struct replica_options *options)
     change_init(r);
     standing_init(r);
     progress_init(r);
-    if (dir_init(&r->dir, options->dir) == 0 && parts_new(r, replica_roll_call, &r->parts) == 0 && applier_init(r) == 0)
+    if (dir_init(&r->dir, options->dir) == 0 && token_server_new(r, replica_roll_call, &r->token_server) == 0 && applier_init(r) == 0)
         return r;
-    parts_free(r->parts);
+    token_server_free(r->token_server);
     dir_fini(&r->dir);
     free(r);
     return NULL;
@@ -554,7 +554,7 @@ static void member_close(struct replica *r, bool loop_made)
 {
     bool keep = false;
 
-    parts_stop(r->parts);
+    token_server_stop(r->token_server);
     scrub_stop(r);
     if (loop_made) {
         loop_stop(r);
@@ -577,7 +577,7 @@ static void member_close(struct replica *r, bool loop_made)
         return;
     }
     log_io_fini(&r->io);
-    parts_free(r->parts);
+    token_server_free(r->token_server);
     guard_fini(&r->guard);
     applier_fini(r);
     ino_fini(r);
@@ -656,7 +656,7 @@ int replica_start(const struct replica_options *options, int lock_wait_ms, struc
     }
     reports_load(r);
     if (!r->id.is_reader && options->listen && *options->listen)
-        parts_start(r->parts);
+        token_server_start(r->token_server);
     log_info("replica", "serving \"%s\" %s=%" PRIu32 " term=%" PRIu64 " applied=%" PRIu64, r->dir.pin.name, r->id.is_reader ? "reader" : "member",
              r->id.member_id, atomic_load(&r->term), atomic_load(&r->applier.applied));
     *out = r;
@@ -686,7 +686,7 @@ void replica_stop(struct replica *r)
     int patience_ms = r->opt.timeout_ms > 0 ? r->opt.timeout_ms : STOP_PATIENCE_MS;
 
     r->end = (struct replica_request){.data = r, .cb = ended_cb};
-    parts_stop(r->parts);
+    token_server_stop(r->token_server);
     reports_save(r);
     atomic_store(&r->stopping, true);
     submit_refuse(r, QE_SHUTDOWN, false);

@@ -42,7 +42,7 @@
 struct store_op;
 struct store_reader;
 
-#define STORE_PARTS ".quorum-parts" /* in the root: the files of replica/parts */
+#define STORE_PARTS ".quorum-parts" /* in the root: the files of replica/tokens */
 
 enum {
     STORE_FLEET_LEVEL = 5,

@@ -53,7 +53,7 @@ RISKS = (
     "cluster/rolling",
     "sim/(three|five|one_grows|reads|locks|sick)-long",
     "model/.*-long",
-    "parts/(worlds|tokens|requests|faults)(-slow)?",
+    "tokens/(worlds|tokens|requests|faults)(-slow)?",
     "fault/(copies|clocks|space|tokens)",
     "cluster/(linear|serializable|leases|locks)-timed",
     "cluster/lockstorm",

@@ -186,7 +186,7 @@ void roll_step(struct replica *r, int64_t now_ns);
 void roll_take(struct replica *r, const Qfs__Mail *mail, const Qfs__Presence *presence);
 void roll_answer_member(struct replica *r, const Qfs__RollCall *call);
 void roll_take_member(struct replica *r, uint32_t from, const Qfs__Presence *presence,
-                      struct store_bytes parts);
+                      struct store_bytes tokens);
 void roll_close(struct replica *r);
 void reports_load(struct replica *r);
 void reports_save(struct replica *r);

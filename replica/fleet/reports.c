@@ -7,8 +7,8 @@
 
 #include "replica/fleet/fleet.h"
 #include "replica/member.h"
-#include "replica/parts/life.h"
-#include "replica/parts/parts.h"
+#include "replica/tokens/life.h"
+#include "replica/tokens/token_server.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
@@ -132,7 +132,7 @@ void replica_count_followers(struct replica *r, struct follower_counts *out)
     for (const struct fleet_report *x = all->list; x < all->list + all->n; x++)
         follower_count(out, state_of(x), (now_ns - x->at_ns) / SECOND);
     pthread_mutex_unlock(&r->fleet.lock);
-    parts_count(r->parts, out);
+    token_server_count(r->token_server, out);
 }
 
 /* Without the file, a follower that has died is only forgotten early. */

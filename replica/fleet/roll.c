@@ -84,19 +84,20 @@ static bool add_reports(struct fleet_roll *roll, uint32_t id, const char *host,
     return !err;
 }
 
-/* What a member says of the machines that have a line: parts/README.md. False: there is no memory.
+/* What a member says of the machines that have a token: tokens/README.md. False: there is no
+ * memory.
  */
-static bool add_parts(struct fleet_roll *roll, struct store_bytes parts)
+static bool add_tokens(struct fleet_roll *roll, struct store_bytes tokens)
 {
-    const char *line = parts.data, *end;
+    const char *line = tokens.data, *end;
     int err = 0;
 
-    for (size_t left = parts.len; !err && left && (end = memchr(line, '\n', left));
+    for (size_t left = tokens.len; !err && left && (end = memchr(line, '\n', left));
          line = end + 1) {
         const size_t len = (size_t)(end + 1 - line);
         struct buf *to = memchr(line, '\t', len) ? &roll->reports : &roll->uses;
 
-        if (*line == *PARTS_CUT || to->len + len > REPORTS_BYTES_MAX / 2)
+        if (*line == *TOKEN_SERVER_CUT || to->len + len > REPORTS_BYTES_MAX / 2)
             roll->is_cut = true;
         else
             err = buf_append(to, line, len);
@@ -157,12 +158,12 @@ static void end_if_complete(struct fleet_roll *roll)
 }
 
 void roll_take_member(struct replica *r, uint32_t from, const Qfs__Presence *presence,
-                      struct store_bytes parts)
+                      struct store_bytes tokens)
 {
     struct fleet_roll *roll = &r->fleet.roll;
 
     for (size_t i = 0; presence->number == roll->number && i < roll->n_silent; i++) {
-        if (roll->silent[i] == from && add_parts(roll, parts) &&
+        if (roll->silent[i] == from && add_tokens(roll, tokens) &&
             add_reports(roll, from, presence->host, presence->reports)) {
             roll->silent[i] = roll->silent[--roll->n_silent];
             end_if_complete(roll);
@@ -174,22 +175,22 @@ void roll_answer_member(struct replica *r, const Qfs__RollCall *call)
 {
     Qfs__Presence presence = QFS__PRESENCE__INIT;
     struct utsname machine = {0};
-    struct buf own = {0}, parts = {0};
+    struct buf own = {0}, tokens = {0};
 
-    if (call->reports && !replica_own_reports(r, &own) && !parts_tell(r, &parts)) {
+    if (call->reports && !replica_own_reports(r, &own) && !token_server_tell(r, &tokens)) {
         (void)uname(&machine);
         presence.number = call->number;
         presence.host = machine.nodename;
         presence.reports = (ProtobufCBinaryData){own.len, own.data};
         if (call->member == r->id.member_id)
             roll_take_member(r, call->member, &presence,
-                             (struct store_bytes){parts.data, parts.len});
+                             (struct store_bytes){tokens.data, tokens.len});
         else
             (void)peer_send(r->network.peers, call->member, MESSAGE(PRESENCE, presence, &presence),
-                            parts.data, parts.len);
+                            tokens.data, tokens.len);
     }
     buf_fini(&own);
-    buf_fini(&parts);
+    buf_fini(&tokens);
 }
 
 static int await_members(struct replica *r)

@@ -45,7 +45,7 @@ static bool is_listed(struct buf *writes, const char *path)
     return false;
 }
 
-static bool is_of_parts(const char *path)
+static bool is_in_tokens_dir(const char *path)
 {
     const size_t len = strlen(STORE_PARTS);
 
@@ -63,10 +63,11 @@ static int judge_place(struct conn *c, struct buf *writes, uint64_t ino, struct 
     if (!err) {
         const char *below = path.len ? buf_cstr(&path) + 1 : "";
 
-        err = is_of_parts(below) || (writes->len && !is_listed(writes, below)) ? QE_CONFINED : 0;
+        err =
+            is_in_tokens_dir(below) || (writes->len && !is_listed(writes, below)) ? QE_CONFINED : 0;
     }
     buf_fini(&path);
-    if (err == QE_NAMETOOLONG) /* the files of lines do not lie so deep */
+    if (err == QE_NAMETOOLONG) /* the files of tokens do not lie so deep */
         return writes->len ? QE_CONFINED : 0;
     return err == QE_NOENT ? 0 : err;
 }

@@ -23,8 +23,8 @@ target_link_libraries(watch_lag PRIVATE qfs_flags Threads::Threads)
 add_executable(etcdload etcd/etcdload.c etcd/grpc.c measure.c)
 target_link_libraries(etcdload PRIVATE qfs_store PkgConfig::NGHTTP2)
 
-add_executable(partsload partsload.c measure.c)
-target_link_libraries(partsload PRIVATE qfs_fs PkgConfig::PROTOBUFC)
+add_executable(tokenload tokenload.c measure.c)
+target_link_libraries(tokenload PRIVATE qfs_fs PkgConfig::PROTOBUFC)
 
 add_executable(calls calls.c)
 target_link_libraries(calls PRIVATE qfs_flags)

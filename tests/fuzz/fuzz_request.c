@@ -105,7 +105,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                         .cancel = {never, NULL},
                         .token = "ci",
                         .head = 1,
-                        .rules = {.n = 1, .list = &(struct part_rule){PART_PUBLISH, path}}};
+                        .rules = {.n = 1, .list = &(struct token_rule){TOKEN_PUBLISH, path}}};
     Qfr__Request *call = qfr__request__unpack(NULL, size, data);
     const bool is_allowed = call && !permit_call(&r, call);
 

@@ -25,11 +25,11 @@ forbid store/base '(store/.+|sqlite3)\.h' 'store/base knows nothing of the store
 forbid replica 'fs/.*' 'replica does not know fs'
 forbid replica 'store/.*' 'replica sees store/store.h and store/aside.h only' 'store/(store|aside|base/.*)\.h'
 forbid fs 'store/.*' 'fs sees store/store.h and store/keys.h only' 'store/(store|keys|base/.*)\.h'
-forbid fs 'replica/.*' 'fs sees replica/replica.h and replica/lines.h only' 'replica/(replica|lines)\.h'
+forbid fs 'replica/.*' 'fs sees replica/replica.h and replica/tokens.h only' 'replica/(replica|tokens)\.h'
 
 forbid store 'raft.*|uv\.h|fuse.*' 'raft and uv are for replica, fuse is for fs'
 forbid replica 'sqlite3.*|protobuf-c.*|.*\.pb-c\.h|fuse.*' 'sqlite3 is for store, fuse is for fs, and of protobuf replica has its own messages' \
-    'replica/net/peer\.pb-c\.h|replica/parts/parts\.pb-c\.h'
+    'replica/net/peer\.pb-c\.h|replica/tokens/tokens\.pb-c\.h'
 forbid fs 'sqlite3.*|protobuf-c.*|.*\.pb-c\.h|raft(/.*|\.h)|uv\.h' 'sqlite3 and protobuf are for store, raft and uv for replica' 'fs/(etcd/etcd|common/request)\.pb-c\.h'
 [ ! -d fs/service ] || forbid fs/service 'fs/mount/.*|fuse.*' 'the services of a member know nothing of the mount'
 [ ! -d fs/etcd ] || forbid fs/etcd 'fs/mount/.*|fuse.*' 'the door to etcd clients knows nothing of the mount'

@@ -8,14 +8,14 @@
 #include <strings.h>
 
 #include "fs/cmd/admin/members.h"
-#include "fs/cmd/admin/parts.h"
+#include "fs/cmd/admin/listed_tokens.h"
 #include "fs/cmd/admin/readers.h"
 #include "fs/cmd/admin/secret_file.h"
 #include "fs/cmd/base/trees.h"
 #include "fs/cmd/endpoint/open.h"
 #include "fs/common/settings/kind.h"
 #include "fs/common/settings/value.h"
-#include "replica/lines.h"
+#include "replica/tokens.h"
 #include "replica/replica.h"
 #include "store/base/err.h"
 #include "store/base/hex.h"
@@ -178,7 +178,7 @@ static int take_carried(struct client *c, struct invite_terms *t)
 static const char *fault_of_write(const char *typed, struct buf *writes)
 {
     const size_t begin = writes->len;
-    const char *fault = part_path_take(typed, NULL, writes), *path = buf_cstr(writes) + begin;
+    const char *fault = token_path_take(typed, NULL, writes), *path = buf_cstr(writes) + begin;
 
     if (fault || !*path)
         return fault ? fault : "it is the root";
@@ -186,7 +186,7 @@ static const char *fault_of_write(const char *typed, struct buf *writes)
         return "a reader names itself, so it has no %h";
     if (strpbrk(path, "\t\n\r"))
         return "it has a tab or a line break";
-    if (*path == '.' && !part_is_within(path, ".quorum/locks"))
+    if (*path == '.' && !token_path_is_within(path, ".quorum/locks"))
         return "it begins with a dot, and is not .quorum/locks/NAME";
     return writes->len > STORE_WRITES_MAX ? "all paths together may have 2048 bytes" : NULL;
 }
@@ -242,16 +242,16 @@ static int take_terms(struct client *c, struct invite_terms *t)
 
 int client_invite(struct client *c)
 {
-    const bool is_of_part = c->option[CLIENT_NAME] || c->option[CLIENT_ONLY] ||
-                            c->option[CLIENT_MEMBERS] ||
-                            (c->option[CLIENT_WRITE] && !c->option[CLIENT_READER]);
+    const bool is_for_access_token = c->option[CLIENT_NAME] || c->option[CLIENT_ONLY] ||
+                                     c->option[CLIENT_MEMBERS] ||
+                                     (c->option[CLIENT_WRITE] && !c->option[CLIENT_READER]);
     struct invite_terms t = {.writes = ""};
-    int status = is_of_part ? parts_check_options(c) : take_terms(c, &t);
+    int status = is_for_access_token ? token_check_invite_options(c) : take_terms(c, &t);
 
     if (!status)
         status = find_member(c, c->option[CLIENT_MOUNT]);
-    if (!status && is_of_part)
-        return parts_invite(c);
+    if (!status && is_for_access_token)
+        return token_invite(c);
     if (!status)
         status = may_invite(c, &t);
     if (!status)

@@ -14,7 +14,7 @@
 
 #include "fs/cmd/admin/holders.h"
 #include "fs/cmd/admin/member_list.h"
-#include "fs/cmd/admin/parts.h"
+#include "fs/cmd/admin/listed_tokens.h"
 #include "fs/cmd/admin/readers.h"
 #include "fs/cmd/base/path.h"
 #include "fs/cmd/base/show.h"
@@ -26,7 +26,7 @@
 #include "fs/common/report/majority.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
-#include "replica/lines.h"
+#include "replica/tokens.h"
 
 enum { ANSWER_WAIT_MS = 5000, LOOK_AGAIN_MS = 200, MOUNTS_MAX = 256 };
 
@@ -41,7 +41,7 @@ struct report {
     struct listed_readers readers;
     bool lists_locks;
     struct listed_holders holders;
-    struct listed_parts parts;
+    struct listed_tokens tokens;
 };
 
 static int64_t number_of(const struct report *r, const char *field)
@@ -155,14 +155,14 @@ static void print_place(const struct report *r)
 static void print_expiries(struct client *c, const struct report *r)
 {
     enum { SHOWN_MAX = 5 };
-    struct listed_parts all;
+    struct listed_tokens all;
     size_t n = 0;
 
-    if (!part_expires_soon(number_of(r, "next_token_expiry"), time(NULL)) || *r->problems ||
-        parts_list(c, &all))
+    if (!token_expires_soon(number_of(r, "next_token_expiry"), time(NULL)) || *r->problems ||
+        listed_tokens_read(c, &all))
         return;
     for (size_t i = 0; i < all.n; i++) {
-        const char *warning = parts_expiry_warning(c, &all.list[i]);
+        const char *warning = listed_token_expiry_warning(c, &all.list[i]);
 
         if (warning && n++ < SHOWN_MAX)
             printf("  note: %s\n", warning);
@@ -235,8 +235,8 @@ static void print_text(struct client *c, const struct report *r)
         printf("  there are no readers\n");
     if (r->lists_locks)
         holders_print(c, &r->holders);
-    if (r->parts.list)
-        parts_print(c, &r->parts);
+    if (r->tokens.list)
+        listed_tokens_print(c, &r->tokens);
 }
 
 /* The fields of status.json, with a list in the place of the number of members. */
@@ -258,8 +258,8 @@ static void print_json(struct client *c, const struct report *r)
         show_json_set(all, "readers", readers_json(&r->readers));
     if (r->lists_locks)
         show_json_set(all, "holders", holders_json(&r->holders));
-    if (r->parts.list)
-        show_json_set(all, "parts", parts_json(c, &r->parts));
+    if (r->tokens.list)
+        show_json_set(all, "parts", listed_tokens_json(c, &r->tokens));
     show_json(all);
 }
 
@@ -306,9 +306,9 @@ static const char *list_locks(struct client *c, struct report *r)
     return failure ? client_format(c, "cannot list the locks: %s", failure) : NULL;
 }
 
-static const char *list_parts(struct client *c, struct report *r)
+static const char *list_tokens(struct client *c, struct report *r)
 {
-    const int error = c->option[CLIENT_PARTS] ? parts_list(c, &r->parts) : 0;
+    const int error = c->option[CLIENT_PARTS] ? listed_tokens_read(c, &r->tokens) : 0;
 
     return error ? client_format(c, "cannot list the access tokens: %s", readers_strerror(error))
                  : NULL;
@@ -338,7 +338,7 @@ static bool print_report(struct client *c, const char *mount)
     count_members(&r);
     failure = call_readers(c, &r);
     failure = failure ? failure : list_locks(c, &r);
-    failure = failure ? failure : list_parts(c, &r);
+    failure = failure ? failure : list_tokens(c, &r);
     if (failure) {
         print_failure(c, mount, failure);
         json_object_put(r.status);

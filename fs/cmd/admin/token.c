@@ -6,14 +6,14 @@
 #include <string.h>
 
 #include "fs/cmd/admin/members.h"
-#include "fs/cmd/admin/parts.h"
+#include "fs/cmd/admin/listed_tokens.h"
 #include "fs/cmd/admin/readers.h"
 #include "fs/cmd/admin/secret_file.h"
 #include "fs/cmd/admin/token_list.h"
-#include "fs/cmd/admin/token_rules.h"
+#include "fs/cmd/admin/token_edit.h"
 #include "fs/cmd/base/path.h"
 #include "fs/cmd/endpoint/open.h"
-#include "replica/lines.h"
+#include "replica/tokens.h"
 #include "store/base/hex.h"
 #include "store/base/units.h"
 
@@ -34,7 +34,7 @@ static int check_cluster(struct client *c)
 {
     const char *closed = endpoint_read(c, "config/closed");
     const bool has_new_rights =
-        token_rules_has_history(c) || c->option[CLIENT_BACKUP] || c->option[CLIENT_SINCE];
+        token_edit_has_history(c) || c->option[CLIENT_BACKUP] || c->option[CLIENT_SINCE];
     int64_t level = 0;
 
     if (closed && strcmp(closed, "yes") != 0)
@@ -49,30 +49,30 @@ static int check_cluster(struct client *c)
     return check_release(c, has_new_rights || c->option[CLIENT_VIA] ? "0.6" : "0.5");
 }
 
-static int read_members(struct client *c, const char **text, struct part_members *out)
+static int read_members(struct client *c, const char **text, struct token_members *out)
 {
     *text = endpoint_read(c, "members-line");
     if (!*text)
         return errno == ENOENT
                    ? endpoint_too_old(c)
                    : client_fail(c, "cannot list the members: %s", readers_strerror(errno));
-    return part_members_take(*text, out)
+    return token_members_take(*text, out)
                ? 0
                : client_fail(c, "no member has an address that others can reach: start one with "
                                 "the setting listen");
 }
 
 /* `out` gets NULL if there is no such token. */
-static int look_up(struct token_rules *r, const struct listed_part **out)
+static int look_up(struct token_edit *r, const struct listed_token **out)
 {
-    struct listed_parts all;
-    const int error = parts_list(r->c, &all);
+    struct listed_tokens all;
+    const int error = listed_tokens_read(r->c, &all);
 
-    *out = parts_find(&all, r->name);
+    *out = listed_tokens_find(&all, r->name);
     return error ? client_fail(r->c, "cannot list the tokens: %s", readers_strerror(error)) : 0;
 }
 
-static int find(struct token_rules *r, const struct listed_part **out)
+static int find(struct token_edit *r, const struct listed_token **out)
 {
     const int status = look_up(r, out);
 
@@ -82,7 +82,7 @@ static int find(struct token_rules *r, const struct listed_part **out)
                              r->name);
 }
 
-static int write_parts(struct token_rules *r, const char *verb)
+static int write_token_command(struct token_edit *r, const char *verb)
 {
     struct client *c = r->c;
     const char *rules = buf_cstr(&r->text);
@@ -104,31 +104,31 @@ static int write_parts(struct token_rules *r, const char *verb)
 }
 
 /* Adds the lines of a new secret to the rules. */
-static int make_secret(struct token_rules *r, const char *via, struct secret_file *file)
+static int make_secret(struct token_edit *r, const char *via, struct secret_file *file)
 {
     uint8_t key[STORE_KEY_SIZE] = {0}, proof[STORE_KEY_SIZE] = {0};
     char hex[HEX_SIZE(STORE_KEY_SIZE)];
-    struct part_line line;
+    struct access_token token;
     struct buf text = {0};
     const char *members;
-    int status = read_members(r->c, &members, &line.members), err;
+    int status = read_members(r->c, &members, &token.members), err;
 
     if (status)
         return status;
-    snprintf(line.name, sizeof line.name, "%s", r->name);
-    snprintf(line.via, sizeof line.via, "%s",
+    snprintf(token.name, sizeof token.name, "%s", r->name);
+    snprintf(token.via, sizeof token.via, "%s",
              r->c->option[CLIENT_VIA] ? r->c->option[CLIENT_VIA] : via);
-    err = part_line_make_secret(&line, key);
+    err = access_token_make_secret(&token, key);
     if (!err)
-        err = part_proof_of(&line, proof);
+        err = token_proof_of(&token, proof);
     if (!err)
-        err = part_line_put(&line, &text);
-    part_line_forget(&line);
+        err = access_token_put(&token, &text);
+    access_token_forget(&token);
     hex_put(key, sizeof key, hex);
     buf_printf(&r->text, "\tkey %s", hex);
     hex_put(proof, sizeof proof, hex);
     if (!r->is_literal)
-        buf_printf(&r->text, "\t" PART_EXTENSION "proof %s", hex);
+        buf_printf(&r->text, "\t" TOKEN_EXTENSION "proof %s", hex);
     status = err ? client_fail(r->c, "cannot make a secret: %s", qfs_strerror(err))
                  : secret_file_prepare(r->c, buf_cstr(&text), file);
     buf_fini(&text);
@@ -137,9 +137,9 @@ static int make_secret(struct token_rules *r, const char *via, struct secret_fil
 
 /* The member judges the new file. It is invalid if others may write to its directory, for example.
  */
-static int check_is_valid(struct token_rules *r)
+static int check_is_valid(struct token_edit *r)
 {
-    const struct listed_part *token;
+    const struct listed_token *token;
 
     if (look_up(r, &token))
         buf_clear(r->c->why); /* the token exists, so its secret must not be lost */
@@ -147,17 +147,17 @@ static int check_is_valid(struct token_rules *r)
         return 0;
     client_explain(r->c, "\"%s\" would grant nothing: %s", r->name, token->rules);
     buf_clear(&r->text);
-    (void)write_parts(r, "remove");
+    (void)write_token_command(r, "remove");
     return OPTS_EXIT_FAILED;
 }
 
 /* ---- The verbs ---- */
 
-static int create(struct token_rules *r)
+static int create(struct token_edit *r)
 {
     struct client *c = r->c;
     struct secret_file file;
-    int status = token_rules_has_rights(c)
+    int status = token_edit_has_rights(c)
                      ? check_cluster(c)
                      : client_usage(c, "a token needs a right: --read, --announce, --history or "
                                        "--publish with a path, or --backup");
@@ -165,18 +165,18 @@ static int create(struct token_rules *r)
     if (!status)
         status = make_secret(r, "", &file);
     if (!status)
-        status = token_rules_add_rights(r);
+        status = token_edit_add_rights(r);
     if (!status)
-        status = token_rules_add_limits(r, false);
+        status = token_edit_add_limits(r, false);
     if (status)
         return status;
     (void)endpoint_write(c, "parts",
                          "begin"); /* another command may just have made the directory */
-    status = write_parts(r, "new");
+    status = write_token_command(r, "new");
     if (!status)
         status = check_is_valid(r);
     if (!status)
-        token_rules_warn(r);
+        token_edit_warn(r);
     return status ? status : secret_file_deliver(c, &file);
 }
 
@@ -193,7 +193,7 @@ static const char *next_history_path(char **rules)
 }
 
 /* All paths share one `since`. A further path must not show the secrets that it had before. */
-static bool keeps_since(struct token_rules *r, const struct listed_part *token)
+static bool keeps_since(struct token_edit *r, const struct listed_token *token)
 {
     char *wanted = client_format(r->c, "%s", buf_cstr(&r->text));
 
@@ -213,30 +213,30 @@ static bool keeps_since(struct token_rules *r, const struct listed_part *token)
     return token->since != 0;
 }
 
-static int set(struct token_rules *r, const struct listed_part *token)
+static int set(struct token_edit *r, const struct listed_token *token)
 {
     const char *time = r->c->option[CLIENT_FOR];
     int status = check_cluster(r->c);
 
     if (!status)
-        status = token_rules_add_rights(r);
+        status = token_edit_add_rights(r);
     if (!status)
-        status = token_rules_add_limits(r, keeps_since(r, token));
+        status = token_edit_add_limits(r, keeps_since(r, token));
     if (time && !strcmp(time, "forever"))
         buf_printf(&r->text, "\tuntil never");
     if (!status && !r->text.len)
         return client_usage(r->c, "give all rights that \"%s\" is to have, or --for", r->name);
     if (!status)
-        status = write_parts(r, "set");
+        status = write_token_command(r, "set");
     if (!status)
-        token_rules_warn(r);
+        token_edit_warn(r);
     return status;
 }
 
 /* A follower removes the files of a path that its token has lost, so that is said. */
-static int update(struct token_rules *r)
+static int update(struct token_edit *r)
 {
-    const struct listed_part *before, *after;
+    const struct listed_token *before, *after;
     int status = find(r, &before);
 
     if (!status)
@@ -259,11 +259,11 @@ static int update(struct token_rules *r)
     return 0;
 }
 
-static int rotate(struct token_rules *r)
+static int rotate(struct token_edit *r)
 {
     struct client *c = r->c;
     int64_t grace_ns = 3600 * SECOND;
-    const struct listed_part *token;
+    const struct listed_token *token;
     struct secret_file file;
     int status = client_time(c, CLIENT_GRACE, &grace_ns);
 
@@ -283,31 +283,31 @@ static int rotate(struct token_rules *r)
         status = set(r, token);
     if (!status && token->until_s && !c->option[CLIENT_FOR])
         client_warn("the token still expires at %s; --for changes that",
-                    parts_time_text(c, token->until_s));
+                    token_time_text(c, token->until_s));
     return status ? status : secret_file_deliver(c, &file);
 }
 
-static int revoke_token(struct token_rules *r)
+static int revoke_token(struct token_edit *r)
 {
     struct client *c = r->c;
     const char *id = token_list_join_id(c, r->name);
-    const struct listed_part *token;
+    const struct listed_token *token;
     int error;
 
     if (!id)
-        return find(r, &token) ? OPTS_EXIT_FAILED : write_parts(r, "remove");
+        return find(r, &token) ? OPTS_EXIT_FAILED : write_token_command(r, "remove");
     error = endpoint_write(c, "invitations", client_format(c, "revoke %s", id));
     return error ? client_fail(c, "cannot revoke \"%s\": %s", r->name, readers_strerror(error)) : 0;
 }
 
-static int list(struct token_rules *r)
+static int list(struct token_edit *r)
 {
     return token_list(r->c);
 }
 
-static int print_members(struct token_rules *r)
+static int print_members(struct token_edit *r)
 {
-    struct part_members members;
+    struct token_members members;
     const char *text;
     int status = check_cluster(r->c);
 
@@ -322,14 +322,14 @@ static int print_members(struct token_rules *r)
 
 static int check_name(struct client *c, const char *name)
 {
-    return part_name_ok(name) ? 0
-                              : client_usage(c,
-                                             "bad name \"%s\": allowed are up to %d letters, "
-                                             "digits, \".\", \"-\" and \"_\", and no dot at first",
-                                             name, PART_NAME_MAX);
+    return token_name_ok(name) ? 0
+                               : client_usage(c,
+                                              "bad name \"%s\": allowed are up to %d letters, "
+                                              "digits, \".\", \"-\" and \"_\", and no dot at first",
+                                              name, TOKEN_NAME_MAX);
 }
 
-static int run(struct token_rules *r, int (*verb)(struct token_rules *r))
+static int run(struct token_edit *r, int (*verb)(struct token_edit *r))
 {
     int status;
 
@@ -346,7 +346,7 @@ int client_token(struct client *c)
 #define RIGHTS " read announce history publish backup since for "
     static const struct verb {
         const char *name;
-        int (*run)(struct token_rules *r);
+        int (*run)(struct token_edit *r);
         const char *options; /* each between spaces */
     } verbs[] = {{"create", create, RIGHTS "via output "},
                  {"list", list, " json "},
@@ -375,16 +375,16 @@ int client_token(struct client *c)
                  : client_usage(c, "NAME is missing; usage: quorumfs token %s NAME", verb->name);
     if (!status)
         status = endpoint_open_member(c);
-    return status ? status : run(&(struct token_rules){.c = c, .name = c->words[1]}, verb->run);
+    return status ? status : run(&(struct token_edit){.c = c, .name = c->words[1]}, verb->run);
 }
 
-int parts_check_options(struct client *c)
+int token_check_invite_options(struct client *c)
 {
     static const enum client_option others[] = {CLIENT_READER, CLIENT_USES,
                                                 CLIENT_LEAF,   CLIENT_READ_ONLY,
                                                 CLIENT_READS,  CLIENT_FORGET_AFTER};
     const char *name = c->option[CLIENT_NAME];
-    struct token_rules rules = {.c = c, .name = name, .is_literal = true};
+    struct token_edit rules = {.c = c, .name = name, .is_literal = true};
     int status;
 
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
@@ -402,13 +402,13 @@ int parts_check_options(struct client *c)
                                     : "an access token needs --name");
     status = check_name(c, name);
     if (!status)
-        status = token_rules_add_rights(&rules);
+        status = token_edit_add_rights(&rules);
     buf_fini(&rules.text);
     return status;
 }
 
-int parts_invite(struct client *c)
+int token_invite(struct client *c)
 {
-    return run(&(struct token_rules){.c = c, .name = c->option[CLIENT_NAME], .is_literal = true},
+    return run(&(struct token_edit){.c = c, .name = c->option[CLIENT_NAME], .is_literal = true},
                c->option[CLIENT_MEMBERS] ? print_members : create);
 }

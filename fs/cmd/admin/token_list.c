@@ -7,7 +7,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "fs/cmd/admin/parts.h"
+#include "fs/cmd/admin/listed_tokens.h"
 #include "fs/cmd/admin/readers.h"
 #include "fs/cmd/base/show.h"
 #include "fs/cmd/base/table.h"
@@ -53,16 +53,16 @@ const char *token_list_join_id(struct client *c, const char *name)
 static const char *short_time(struct client *c, int64_t time_s)
 {
     enum { DAY = sizeof "2026-12-31" - 1 };
-    const char *text = parts_time_text(c, time_s);
+    const char *text = token_time_text(c, time_s);
 
     if (!time_s)
         return "never";
-    return strncmp(text, parts_time_text(c, time(NULL)), DAY)
+    return strncmp(text, token_time_text(c, time(NULL)), DAY)
                ? client_format(c, "%.*s", DAY, text)
                : client_format(c, "%.8s", text + DAY + 1);
 }
 
-static void add_token(struct table *table, const struct listed_part *p)
+static void add_token(struct table *table, const struct listed_token *p)
 {
     struct client *c = table->c;
     const char *state = !strcmp(p->state, "void")    ? "invalid"
@@ -86,7 +86,7 @@ static void add_token(struct table *table, const struct listed_part *p)
     buf_fini(&rights);
 }
 
-static void print_text(struct client *c, const struct listed_parts *tokens, char *joins)
+static void print_text(struct client *c, const struct listed_tokens *tokens, char *joins)
 {
     struct table table = {
         .c = c,
@@ -102,7 +102,7 @@ static void print_text(struct client *c, const struct listed_parts *tokens, char
     table_print(&table);
 }
 
-static void print_json(struct client *c, const struct listed_parts *tokens, char *joins)
+static void print_json(struct client *c, const struct listed_tokens *tokens, char *joins)
 {
     struct json_object *all = show_json_object(), *list = show_json_array();
 
@@ -115,16 +115,16 @@ static void print_json(struct client *c, const struct listed_parts *tokens, char
         show_json_number(one, "until", t.until_s);
         show_json_append(list, one);
     }
-    show_json_set(all, "access_tokens", parts_json(c, tokens));
+    show_json_set(all, "access_tokens", listed_tokens_json(c, tokens));
     show_json_set(all, "join_tokens", list);
     show_json(all);
 }
 
 int token_list(struct client *c)
 {
-    struct listed_parts tokens;
+    struct listed_tokens tokens;
     char *joins = read_join_tokens(c);
-    const int error = joins ? parts_list(c, &tokens) : errno;
+    const int error = joins ? listed_tokens_read(c, &tokens) : errno;
 
     if (error || !joins)
         return client_fail(c, "cannot list the tokens: %s", readers_strerror(error));

@@ -59,7 +59,7 @@ size_t changes_differing(const struct changes *changes)
 void changes_prefetch(struct side *s, const struct changes *changes)
 {
     for (size_t i = 0; s->listing && i < changes->n; i++) {
-        struct part_entry *e = part_listing_find(s->listing, changes->list[i].path);
+        struct path_entry *e = path_listing_find(s->listing, changes->list[i].path);
 
         if (e)
             e->is_wanted = S_ISREG(e->mode) && !changes->list[i].same;
@@ -195,7 +195,7 @@ static int hash_of(const struct found *f, struct buf *scratch, uint64_t *out)
 {
     const int error = f->entry.listed ? 0 : side_content(&f->entry, f->st.st_mode, scratch);
 
-    *out = f->entry.listed ? f->entry.listed->hash : part_hash(scratch->data, scratch->len);
+    *out = f->entry.listed ? f->entry.listed->hash : listing_hash(scratch->data, scratch->len);
     return error;
 }
 
@@ -257,9 +257,9 @@ static int by_bytes(const struct dirent **a, const struct dirent **b)
     return strcmp((*a)->d_name, (*b)->d_name);
 }
 
-static void list_listed(const struct part_listing *l, const char *path, struct names *out)
+static void list_listed(const struct path_listing *l, const char *path, struct names *out)
 {
-    const struct part_entry *dir = part_listing_find(l, path);
+    const struct path_entry *dir = path_listing_find(l, path);
     const size_t len = *path ? strlen(path) + 1 : 0;
     size_t cap = 0;
 

@@ -55,7 +55,7 @@ struct states_ops {
     int (*check_log)(struct client *c, const char *path, const char *typed);
     int (*open)(struct subscription *s, const char *typed);
     int (*next)(struct subscription *s, struct events *out);
-    struct part_listing *(*listing)(struct states *states);
+    struct path_listing *(*listing)(struct states *states);
     void (*close)(struct states *states);
 };
 

@@ -150,7 +150,7 @@ static void drop_acl(struct side *s, const struct side_entry *e, mode_t *mode)
 
 static int stat_listed(struct side *s, const char *path, struct side_entry *entry, struct stat *st)
 {
-    struct part_entry *e = part_listing_find(s->listing, path);
+    struct path_entry *e = path_listing_find(s->listing, path);
 
     if (!e)
         return ENOENT;
@@ -162,7 +162,7 @@ static int stat_listed(struct side *s, const char *path, struct side_entry *entr
 
 static int read_listed(const struct side_entry *entry, struct buf *out)
 {
-    struct part_entry *e = entry->listed;
+    struct path_entry *e = entry->listed;
     const int error = e->content || !e->size ? 0 : entry->side->fetch(entry->side->fetch_data, e);
 
     if (!error && e->size)
@@ -290,8 +290,8 @@ int side_has_content(const struct side_entry *e, const struct stat *st, const st
     int error;
 
     if (e->listed) {
-        *out =
-            e->listed->size == bytes->len && e->listed->hash == part_hash(bytes->data, bytes->len);
+        *out = e->listed->size == bytes->len &&
+               e->listed->hash == listing_hash(bytes->data, bytes->len);
         return 0;
     }
     error = side_content(e, st->st_mode, &content);

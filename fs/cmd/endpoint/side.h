@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <sys/stat.h>
 
-#include "replica/lines.h"
+#include "replica/tokens.h"
 #include "store/base/buf.h"
 
 #define OWNER_ANY UINT32_MAX /* as for chown(2): whatever a name has is right */
@@ -34,8 +34,8 @@ struct side {
 
     /* If this is not NULL, it is all that the side has. `fetch` gives an entry its content, and
      * returns 0 or an errno. */
-    struct part_listing *listing;
-    int (*fetch)(void *data, struct part_entry *e);
+    struct path_listing *listing;
+    int (*fetch)(void *data, struct path_entry *e);
     void *fetch_data;
     void (*release)(void *fetch_data); /* for side_close; NULL: the listing is borrowed */
 
@@ -44,13 +44,13 @@ struct side {
     struct side_known *known; /* owned; see side_remember */
 };
 
-#define SIDE_EMPTY ((struct side){.root = -1, .top = "", .listing = &(struct part_listing){0}})
+#define SIDE_EMPTY ((struct side){.root = -1, .top = "", .listing = &(struct path_listing){0}})
 
 struct side_entry {
     int dir;                        /* borrowed until the side is used again */
     const char *name;               /* in it; "." for the root */
     const struct side_known *known; /* if this is not NULL, the two above are not set */
-    struct part_entry *listed;      /* likewise */
+    struct path_entry *listed;      /* likewise */
     struct side *side;              /* of `listed` */
 };
 

@@ -3,7 +3,7 @@
 #define QFS_FS_CMD_FILES_REPORTS_H
 
 #include "fs/cmd/base/client.h"
-#include "replica/lines.h"
+#include "replica/tokens.h"
 
 /* A follower never says FOLLOWER_SILENT: that is what others conclude. */
 enum follower_state {
@@ -35,7 +35,7 @@ struct follower_report {
     int64_t machine; /* the id of a member or reader */
     const char *host;
     int64_t uid, age_s;
-    int64_t process; /* of a follower with a line: a random number; else 0 */
+    int64_t process; /* of a follower with a token: a random number; else 0 */
 };
 
 struct follower_reports {

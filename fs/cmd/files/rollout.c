@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/cmd/admin/parts.h"
+#include "fs/cmd/admin/listed_tokens.h"
 #include "fs/cmd/base/show.h"
 #include "fs/cmd/base/table.h"
 #include "fs/cmd/base/terminal.h"
@@ -28,7 +28,7 @@ static const int64_t GRACE_NS = 2000000000; /* for the followers of a member tha
 /* The reports of followers with a token are lost with their member, and they wait 10 s for it. */
 static const int64_t FAILOVER_NS = 20000000000;
 
-/* A follower with a line has the machine 0, and the line's name as its host. */
+/* A follower with a token has the machine 0, and the token's name as its host. */
 static int by_follower(const void *a, const void *b)
 {
     const struct follower_report *x = a, *y = b;
@@ -41,7 +41,8 @@ static int by_follower(const void *a, const void *b)
     return order ? order : strcmp(x->name, y->name);
 }
 
-/* Such a follower has a report for each path of its part. Any other has one, whose path may change.
+/* Such a follower has a report for each path of its token. Any other has one, whose path may
+ * change.
  */
 static int by_report(const void *a, const void *b)
 {
@@ -51,7 +52,7 @@ static int by_report(const void *a, const void *b)
     return order || x->machine ? order : strcmp(x->path, y->path);
 }
 
-/* Clones of a machine share a line and a name. A follower that restarts keeps both, too. So only
+/* Clones of a machine share a token and a name. A follower that restarts keeps both, too. So only
  * reports that are there at the same time are told apart by their process. */
 static int then_by_process(int order, const struct follower_report *x,
                            const struct follower_report *y)
@@ -87,20 +88,20 @@ static bool decides(const struct rollout *r, const struct follower_report *f)
 }
 
 /* `tokens` is read when it is first needed. */
-static bool is_revoked(struct client *c, struct listed_parts *tokens,
+static bool is_revoked(struct client *c, struct listed_tokens *tokens,
                        const struct follower_report *f)
 {
-    if (f->machine || (!tokens->list && parts_list(c, tokens))) {
+    if (f->machine || (!tokens->list && listed_tokens_read(c, tokens))) {
         buf_clear(c->why);
         return false;
     }
-    return !parts_find(tokens, f->host);
+    return !listed_tokens_find(tokens, f->host);
 }
 
 /* After is_revoked. */
-static bool has_expired(const struct listed_parts *tokens, const struct follower_report *f)
+static bool has_expired(const struct listed_tokens *tokens, const struct follower_report *f)
 {
-    const struct listed_part *token = f->machine ? NULL : parts_find(tokens, f->host);
+    const struct listed_token *token = f->machine ? NULL : listed_tokens_find(tokens, f->host);
 
     return token && !strcmp(token->state, "ended");
 }
@@ -119,7 +120,7 @@ static bool is_newer(const struct follower_report *x, const struct follower_repo
 static void settle_lost(struct rollout *r)
 {
     struct follower_report *all = r->known.list;
-    struct listed_parts tokens = {0};
+    struct listed_tokens tokens = {0};
 
     for (size_t first = 0, end; first < r->known.n; first = end) {
         for (end = first; end < r->known.n && !by_follower(&all[end], &all[first]);)
@@ -161,25 +162,26 @@ int rollout_begin(struct client *c, const char *path, const struct trust *trust,
     return 0;
 }
 
-static struct listed_parts list_tokens(struct client *c)
+static struct listed_tokens list_tokens(struct client *c)
 {
     const char *root = endpoint_rules(c)->root;
-    struct listed_parts all = {0};
+    struct listed_tokens all = {0};
 
-    if ((!root || !access(client_format(c, "%s/" STORE_PARTS, root), F_OK)) && parts_list(c, &all))
+    if ((!root || !access(client_format(c, "%s/" STORE_PARTS, root), F_OK)) &&
+        listed_tokens_read(c, &all))
         buf_clear(c->why); /* the list is empty then */
     return all;
 }
 
-/* Counts the lines that may read the path and have no follower, if they were in use at that time or
- * later. */
-static size_t count_away(struct rollout *r, struct listed_parts all, int64_t since_s)
+/* Counts the tokens that may read the path and have no follower, if they were in use at that time
+ * or later. */
+static size_t count_away(struct rollout *r, struct listed_tokens all, int64_t since_s)
 {
     size_t n = 0;
 
     for (size_t i = 0; i < all.n; i++)
         n += all.list[i].connections == 0 && all.list[i].used_s >= since_s &&
-             !strcmp(all.list[i].state, "ok") && parts_concern(r->c, &all.list[i], r->path);
+             !strcmp(all.list[i].state, "ok") && listed_token_concerns(r->c, &all.list[i], r->path);
     return n;
 }
 
@@ -192,12 +194,12 @@ static size_t lines_away(struct rollout *r, int64_t since_s)
 static void review_tokens(struct rollout *r)
 {
     enum { WARNINGS_MAX = 5 };
-    const struct listed_parts all = list_tokens(r->c);
+    const struct listed_tokens all = list_tokens(r->c);
     size_t n = 0;
 
     r->known.n_away += count_away(r, all, 0);
     for (size_t i = 0; i < all.n && n < WARNINGS_MAX; i++) {
-        const char *warning = parts_expiry_warning(r->c, &all.list[i]);
+        const char *warning = listed_token_expiry_warning(r->c, &all.list[i]);
         bool is_used = false;
 
         for (size_t j = 0; warning && !is_used && j < r->known.n; j++)
@@ -596,7 +598,7 @@ static void remember(struct follower_report *last, struct follower_report *now)
 static void ask_again(struct rollout *r, const struct follower_reports *before)
 {
     struct follower_report *all;
-    struct listed_parts tokens = {0};
+    struct listed_tokens tokens = {0};
     size_t n;
 
     if (rollout_begin(r->c, r->path, r->trust, r))
@@ -729,8 +731,8 @@ int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, boo
         bool waits;
 
         client_release(r->c, mark);
-        /* A change of its line ends a follower's connection. One that is back by now has its report
-         * below. */
+        /* A change of its token ends a follower's connection. One that is back by now has its
+         * report below. */
         waits = clock_boottime_ns() < began_ns + GRACE_NS &&
                 lines_away(r, clock_realtime_ns() / SECOND - JUST_LEFT_S) > 0;
         ask_again(r, &before);

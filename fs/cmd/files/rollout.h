@@ -24,8 +24,8 @@ struct rollout {
 int rollout_begin(struct client *c, const char *path, const struct trust *trust, struct rollout *r);
 /* Waits until all followers of trusted users run `rev`; without --now only those without a
  * delay. It fails at the first refusal, when the time is over, if nobody runs `rev` in the end, and
- * at SIGINT, SIGTERM or SIGHUP. `is_new`: `rev` has just changed the path; followers of parts that
- * it has not changed do not count. */
+ * at SIGINT, SIGTERM or SIGHUP. `is_new`: `rev` has just changed the path; followers with tokens
+ * that it has not changed do not count. */
 int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, bool is_new,
                   int64_t timeout_ns);
 

@@ -17,20 +17,20 @@ static int wrap_file(struct follower *f, struct attempt *a, const struct side_en
 {
     struct buf *content = &a->k.new_bytes;
     const int error = side_content(e, st->st_mode, content);
-    const struct part_entry dir = {.path = client_format(f->c, "%s", f->source->path),
+    const struct path_entry dir = {.path = client_format(f->c, "%s", f->source->path),
                                    .mode = S_IFDIR | 0755};
-    const struct part_entry file = {.path = client_keep(f->c, path_concat(dir.path, name)),
+    const struct path_entry file = {.path = client_keep(f->c, path_concat(dir.path, name)),
                                     .mode = st->st_mode,
                                     .uid = st->st_uid,
                                     .gid = st->st_gid,
                                     .size = content->len,
-                                    .hash = part_hash(content->data, content->len),
+                                    .hash = listing_hash(content->data, content->len),
                                     .content = content->data};
 
     if (error)
         return compare_unreadable(&a->k, &a->new, dir.path, error);
-    client_memory(part_listing_add(&a->one_file, &dir));
-    client_memory(part_listing_add(&a->one_file, &file));
+    client_memory(path_listing_add(&a->one_file, &dir));
+    client_memory(path_listing_add(&a->one_file, &file));
     side_close(&a->new);
     a->new.listing = &a->one_file;
     return 0;
@@ -108,5 +108,5 @@ void attempt_fini(struct attempt *a)
     compare_fini(&a->k);
     side_forget(&a->old);
     side_close(&a->new);
-    part_listing_fini(&a->one_file);
+    path_listing_fini(&a->one_file);
 }

@@ -37,7 +37,7 @@ struct follower {
 struct attempt {
     struct side old, new;
     struct comparison k;
-    struct part_listing one_file;
+    struct path_listing one_file;
 };
 
 /* Compares a revision with the good copy. 0 or an exit status; attempt_fini in every case. */

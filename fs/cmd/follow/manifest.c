@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "fs/cmd/base/path.h"
-#include "replica/lines.h"
+#include "replica/tokens.h"
 #include "store/base/fds.h"
 
 struct manifest_entry *manifest_find(const struct manifest *m, const char *path)
@@ -45,7 +45,7 @@ void manifest_remove(struct manifest *m, struct manifest_entry *e)
 
 static int backwards(const struct manifest_entry *a, const struct manifest_entry *b)
 {
-    return part_path_order(b->path, a->path);
+    return listing_order(b->path, a->path);
 }
 
 void manifest_sort(struct manifest *m)
@@ -73,7 +73,7 @@ static bool take_entry(struct manifest *m, char *record)
 
     for (size_t i = 0; i < 4; i++)
         numbers[i] = strtoull(record, &record, 10);
-    if (*record++ != ' ' || (*record && !part_path_is_plain(record)))
+    if (*record++ != ' ' || (*record && !token_path_is_plain(record)))
         return false;
     e = manifest_add(m, record);
     e->is_directory = numbers[0];

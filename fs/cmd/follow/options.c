@@ -57,7 +57,7 @@ static int take_delay(struct client *c, struct follow_options *out)
     key = client_format(c, "%s %s %s", machine.nodename, id ? id : "", dir ? dir : "");
     out->delay_ns =
         first_ns +
-        (int64_t)(part_hash(key, strlen(key)) % (uint64_t)((last_ns - first_ns) / MS + 1)) * MS;
+        (int64_t)(listing_hash(key, strlen(key)) % (uint64_t)((last_ns - first_ns) / MS + 1)) * MS;
     if (!c->option[CLIENT_ONCE])
         client_warn("the delay of this follower is %.1f s", (double)out->delay_ns / (double)SECOND);
     return 0;
@@ -105,7 +105,7 @@ static uint64_t sum_of_fixed(const struct client *c)
     uint64_t sum = 0;
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
-        sum = 31 * sum + (texts[i] ? part_hash(texts[i], strlen(texts[i])) : 0);
+        sum = 31 * sum + (texts[i] ? listing_hash(texts[i], strlen(texts[i])) : 0);
     return sum;
 }
 

@@ -128,8 +128,8 @@ int plain_find_root(struct plain *p, bool is_file, const char **name)
 static const char *temporary_name(struct install *in, const char *path)
 {
     return client_format(in->p->c, ".quorumfs-%016" PRIx64 "~",
-                         part_hash(path, strlen(path)) ^
-                             part_hash(in->p->state, strlen(in->p->state)));
+                         listing_hash(path, strlen(path)) ^
+                             listing_hash(in->p->state, strlen(in->p->state)));
 }
 
 const char *plain_saved_path(struct install *in, int64_t saved, const char *path)
@@ -142,7 +142,7 @@ static uint64_t mark_of(struct install *in, const char *path)
 {
     const char *root = in->p->manifest.root;
 
-    return part_hash(root, strlen(root)) ^ part_hash(path, strlen(path));
+    return listing_hash(root, strlen(root)) ^ listing_hash(path, strlen(path));
 }
 
 static void mark(struct install *in, const struct side_entry *e, const char *path)

@@ -119,7 +119,7 @@ static int plan_one(struct install *in, const char *path, mode_t *denied, bool *
 
     if (error || ((error = side_stat(&in->target, path, &to, &found)) && error != ENOENT))
         return plain_fail(in, "look at", path, error);
-    if (*path && !part_path_is_plain(path))
+    if (*path && !token_path_is_plain(path))
         return plain_fail(in, "make", path, ENAMETOOLONG);
     if (owner) {
         s.wanted.st_uid = owner->uid;

@@ -1,5 +1,5 @@
-/* A member as the source of a follower that has a line. The member sends the listing of the part,
- * and the follower fetches those contents that its copy lacks. */
+/* A member as the source of a follower that has a token. The member sends the listing of the
+ * token's paths, and the follower fetches those contents that its copy lacks. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/cmd/admin/parts.h"
+#include "fs/cmd/admin/listed_tokens.h"
 #include "fs/cmd/base/path.h"
 #include "fs/cmd/endpoint/endpoint.h"
 #include "fs/cmd/endpoint/request/exchange.h"
@@ -28,7 +28,7 @@ struct remote {
     struct token_conn conn;
 
     const struct mirror *mirror;
-    struct part_listing listing;
+    struct path_listing listing;
     size_t fetched_from, fetched_to; /* the entries of the last batch */
     uint64_t state_sum;              /* of the listing */
     int64_t state_ns;                /* when it was first seen so */
@@ -36,7 +36,7 @@ struct remote {
         requests;    /* a second connection, for a revision with --now that is not the newest */
     int64_t hurried; /* the last such revision that is known */
     bool may_hide_hurried;
-    uint64_t missing;                 /* as in parts.proto */
+    uint64_t missing;                 /* as in tokens.proto */
     uint32_t process;                 /* random; in its reports */
     int64_t warned_s, warned_until_s; /* when it last warned of an expiry, and of which */
     uint64_t report_sum;              /* of the last one that this member has got */
@@ -59,15 +59,15 @@ static void load_members(struct remote *r)
     const char *text = path_read_text(c, r->mirror->shelf.path, MIRROR_MEMBERS);
     char *rest = NULL;
     const uint64_t sum = text ? strtoull(text, &rest, 16) : 0;
-    struct part_members members;
+    struct token_members members;
 
     /* 0.5.0 has saved the sum of the whole file. */
     if (rest && *rest && (sum == r->conn.members_sum || sum == r->conn.file_sum) &&
-        part_members_take(rest + 1, &members))
+        token_members_take(rest + 1, &members))
         r->conn.token.members = members;
 }
 
-/* Without this file only the members of the line are known after a start. */
+/* Without this file only the members of the token are known after a start. */
 static void save_members(struct remote *r)
 {
     const int shelf = r->mirror->shelf.fd;
@@ -78,9 +78,9 @@ static void save_members(struct remote *r)
 
     buf_printf(&text, "%016" PRIx64 " ", r->conn.members_sum);
     head = text.len;
-    if (!part_members_put(&r->conn.token.members, &text) &&
+    if (!token_members_put(&r->conn.token.members, &text) &&
         (saved ? strcmp(saved, buf_cstr(&text)) != 0
-               : part_hash(text.data + head, text.len - head) != r->conn.members_sum))
+               : listing_hash(text.data + head, text.len - head) != r->conn.members_sum))
         fd = openat(shelf, MIRROR_MEMBERS ".new",
                     O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd >= 0 && (write(fd, text.data, text.len) != (ssize_t)text.len || fsync(fd) ||
@@ -97,7 +97,7 @@ static int connect_anew(struct remote *r)
     const uint64_t members_sum = r->conn.members_sum;
     int status = token_conn_read(&r->conn);
 
-    part_close(r->conn.caller);
+    token_caller_close(r->conn.caller);
     r->conn.caller = NULL;
     r->source.is_hopeless = status && !r->state_ns;
     if (!status && (!r->state_ns || members_sum != r->conn.members_sum))
@@ -115,15 +115,15 @@ static int connect_anew(struct remote *r)
 
 /* ---- Listings ---- */
 
-static uint64_t sum_of(const struct part_listing *conn)
+static uint64_t sum_of(const struct path_listing *conn)
 {
     uint64_t sum = 1;
 
-    for (const struct part_entry *e = conn->list; e && e < conn->list + conn->n; e++) {
-        const uint64_t facts[] = {part_hash(e->path, strlen(e->path)), e->mode, e->uid, e->gid,
+    for (const struct path_entry *e = conn->list; e && e < conn->list + conn->n; e++) {
+        const uint64_t facts[] = {listing_hash(e->path, strlen(e->path)), e->mode, e->uid, e->gid,
                                   e->hash};
 
-        sum += part_hash(facts, sizeof facts);
+        sum += listing_hash(facts, sizeof facts);
     }
     return sum;
 }
@@ -134,7 +134,7 @@ static void note_touched(void *data, const char *path)
 }
 
 /* A token that cannot get an older revision takes what has come right after one with --now, too. */
-static bool is_hurried(const struct remote *r, const struct part_news *got)
+static bool is_hurried(const struct remote *r, const struct token_news *got)
 {
     return got->hurried_rev ? got->hurried_rev > mirror_revision(r->mirror)
                             : got->is_hurried && !got->shows_hurried;
@@ -143,14 +143,15 @@ static bool is_hurried(const struct remote *r, const struct part_news *got)
 static void warn_of_expiry(struct remote *r)
 {
     enum { REPEAT_S = 86400 };
-    const int64_t until_s = part_until(r->conn.caller), now_s = clock_realtime_ns() / SECOND;
+    const int64_t until_s = token_caller_until(r->conn.caller),
+                  now_s = clock_realtime_ns() / SECOND;
 
-    if (!part_expires_soon(until_s, now_s) ||
+    if (!token_expires_soon(until_s, now_s) ||
         (until_s == r->warned_until_s && now_s < r->warned_s + REPEAT_S))
         return;
     client_warn("this follower's secret of the token \"%s\" expires at %s, and it gets no changes "
                 "after that",
-                r->conn.token.name, parts_time_text(r->source.c, until_s));
+                r->conn.token.name, token_time_text(r->source.c, until_s));
     r->warned_s = now_s;
     r->warned_until_s = until_s;
 }
@@ -158,9 +159,10 @@ static void warn_of_expiry(struct remote *r)
 static int ask(struct remote *r, int wait_ms, struct source_news *news)
 {
     struct source *s = &r->source;
-    struct part_news got;
+    struct token_news got;
     struct buf why = {0};
-    const int err = part_ask(r->conn.caller, wait_ms, &r->listing, note_touched, s, &got, &why);
+    const int err =
+        token_caller_ask(r->conn.caller, wait_ms, &r->listing, note_touched, s, &got, &why);
 
     if (err == QE_INTR && *s->ending) { /* it departs on this connection */
         buf_fini(&why);
@@ -207,7 +209,7 @@ static int await(struct source *s, int64_t until_ns, struct source_news *news)
     struct remote *r = (struct remote *)s;
     int status = r->conn.caller ? 0 : client_fail(s->c, "the connection has broken");
 
-    part_close(r->requests.caller);
+    token_caller_close(r->requests.caller);
     r->requests.caller = NULL;
     if (!status && token_conn_has_new_secret(&r->conn))
         return client_fail(s->c, "the token file has a new secret, so the follower connects again");
@@ -225,7 +227,7 @@ static int await(struct source *s, int64_t until_ns, struct source_news *news)
 
 static void prepare_requests(struct remote *r)
 {
-    part_close(r->requests.caller);
+    token_caller_close(r->requests.caller);
     r->requests = r->conn;
     r->requests.caller = NULL;
     r->requests.follows = NULL;
@@ -281,7 +283,7 @@ static int open_hurried(struct remote *r, struct side *out)
 
 /* ---- Contents ---- */
 
-static int fetch_content(void *data, struct part_entry *e)
+static int fetch_content(void *data, struct path_entry *e)
 {
     struct remote *r = data;
     const size_t first = (size_t)(e - r->listing.list);
@@ -297,7 +299,7 @@ static int fetch_content(void *data, struct part_entry *e)
     r->fetched_from = r->fetched_to = first;
     if (!r->conn.caller)
         return ECONNRESET;
-    err = part_get(r->conn.caller, &r->listing, first, &r->fetched_to, &why);
+    err = token_caller_get(r->conn.caller, &r->listing, first, &r->fetched_to, &why);
     return err && fail(r, err, &why) ? ECONNRESET : 0;
 }
 
@@ -321,12 +323,12 @@ static int open_listing(struct source *s, int64_t rev, bool whole, struct side *
 static void keep_vanished(struct source *s, const struct side *tree, struct changes *changes)
 {
     struct remote *r = (struct remote *)s;
-    char *const *tops = r->conn.caller ? part_paths(r->conn.caller) : NULL;
+    char *const *tops = r->conn.caller ? token_caller_paths(r->conn.caller) : NULL;
 
     s->vanished = NULL;
     for (size_t i = 0; tops && tops[i]; i++) {
         const uint64_t bit = UINT64_C(1) << i;
-        const bool is_there = part_listing_find(tree->listing, tops[i]);
+        const bool is_there = path_listing_find(tree->listing, tops[i]);
         bool has_copy = false;
 
         for (size_t j = 0; !is_there && j < changes->n; j++)
@@ -367,21 +369,21 @@ static void send_report(struct source *s, const struct follower_report *f)
     struct buf why = {0};
     int err;
 
-    if (!line || r->report_sum == part_hash(line, strlen(line)) + r->missing)
+    if (!line || r->report_sum == listing_hash(line, strlen(line)) + r->missing)
         return;
-    r->report_sum = part_hash(line, strlen(line)) + r->missing;
-    err = part_send_report(
+    r->report_sum = listing_hash(line, strlen(line)) + r->missing;
+    err = token_caller_send_report(
         r->conn.caller,
-        &(struct part_report){.name = client_format(s->c, "%.*s", (int)strcspn(line, "\t"), line),
-                              .process = r->process,
-                              .state = reports_word(f),
-                              .missing = r->missing,
-                              .why = why_field ? why_field + 1 : "",
-                              .runs = f->runs,
-                              .newest = f->newest,
-                              .seen = f->seen,
-                              .delay_s = f->delay_s,
-                              .due_in_s = f->due_in_s},
+        &(struct token_report){.name = client_format(s->c, "%.*s", (int)strcspn(line, "\t"), line),
+                               .process = r->process,
+                               .state = reports_word(f),
+                               .missing = r->missing,
+                               .why = why_field ? why_field + 1 : "",
+                               .runs = f->runs,
+                               .newest = f->newest,
+                               .seen = f->seen,
+                               .delay_s = f->delay_s,
+                               .due_in_s = f->due_in_s},
         &why);
     if (err && fail(r, err, &why))
         buf_clear(s->c->why); /* the next `await` fails */
@@ -412,7 +414,7 @@ static void close_source(struct source *s)
     token_conn_close(&r->conn);
     token_conn_close(&r->requests);
     endpoint_close(s->c);
-    part_listing_fini(&r->listing);
+    path_listing_fini(&r->listing);
     patch_clear(&s->touched);
 
     free(r);

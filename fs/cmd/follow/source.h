@@ -1,4 +1,4 @@
-/* Where a follower gets its revisions: from a mount (mounted.c), or from a member by a line
+/* Where a follower gets its revisions: from a mount (mounted.c), or from a member by a token
  * (remote.c). Functions that return an int return 0 or an exit status. */
 #ifndef QFS_FS_CMD_FOLLOW_SOURCE_H
 #define QFS_FS_CMD_FOLLOW_SOURCE_H
@@ -30,7 +30,7 @@ struct source {
     const volatile sig_atomic_t *ending; /* not 0: a signal has asked for the end */
     const char *vanished;                /* a path whose last copy is kept; NULL: there is none */
     bool opens_only_newest;              /* each news has `has_moved` */
-    bool is_refused;  /* `begin` has failed, and will until somebody changes the line */
+    bool is_refused;  /* `begin` has failed, and will until somebody changes the token */
     bool is_hopeless; /* `begin` has failed by the arguments, so no later one can work */
 };
 

@@ -13,7 +13,7 @@
 #include "fs/cmd/base/path.h"
 #include "fs/cmd/follow/clone.h"
 #include "fs/cmd/follow/walk.h"
-#include "replica/lines.h"
+#include "replica/tokens.h"
 #include "store/base/fds.h"
 
 /* It has DIR, and a last line with the identities of the directories above it on its file system.
@@ -35,7 +35,7 @@ const char *state_dir_path(struct client *c, const char *dir, const char *name)
         base = home && *home == '/' ? client_format(c, "%s/.local/state", home) : NULL;
     return base ? client_format(c, "%s%s/%.40s-%016" PRIx64, base,
                                 c->option[CLIENT_STATE] ? "" : "/quorumfs-follow",
-                                strrchr(dir, '/') + 1, part_hash(key, strlen(key)))
+                                strrchr(dir, '/') + 1, listing_hash(key, strlen(key)))
                 : NULL;
 }
 

@@ -20,8 +20,8 @@ struct facts {
 /* All are 0 if it is removed, or cannot be read. */
 static struct facts facts_of_new(struct comparison *k, const struct change *x)
 {
-    const struct part_entry *listed =
-        k->new->listing ? part_listing_find(k->new->listing, x->path) : NULL;
+    const struct path_entry *listed =
+        k->new->listing ? path_listing_find(k->new->listing, x->path) : NULL;
     struct stat st;
 
     if (listed)
@@ -29,7 +29,7 @@ static struct facts facts_of_new(struct comparison *k, const struct change *x)
     if (!read_new(k, x, &st))
         return (struct facts){0};
     return (struct facts){st.st_mode, st.st_uid, st.st_gid,
-                          part_hash(k->new_bytes.data, k->new_bytes.len)};
+                          listing_hash(k->new_bytes.data, k->new_bytes.len)};
 }
 
 uint64_t survey_hash(struct comparison *k, const struct change *x, const char *name)
@@ -56,7 +56,7 @@ bool survey_has_same_content(struct comparison *k, const struct change *x)
     if (x->type == S_IFDIR)
         return true;
     return !side_stat(k->old, x->path, &e, &st) && !side_content(&e, st.st_mode, &k->old_bytes) &&
-           part_hash(k->old_bytes.data, k->old_bytes.len) == facts_of_new(k, x).hash;
+           listing_hash(k->old_bytes.data, k->old_bytes.len) == facts_of_new(k, x).hash;
 }
 
 /* It goes by the text alone. `below` is the path of the link from the top. */

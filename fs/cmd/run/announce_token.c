@@ -14,7 +14,7 @@
 
 struct announcement {
     struct token_conn conn;
-    struct part_put put;
+    struct token_caller_put put;
     int done; /* an eventfd that ends the renewals */
 };
 
@@ -28,7 +28,7 @@ static int put_once(struct announcement *a)
         status = token_conn_connect(conn);
     if (status)
         return status;
-    err = part_put(conn->caller, &a->put, &why);
+    err = token_caller_put(conn->caller, &a->put, &why);
     if (err)
         return token_conn_fail(conn, err, &why);
     conn->failures = 0;
@@ -108,16 +108,16 @@ static int take_arguments(struct client *c, struct announcement *a)
 
     if (client_time(c, CLIENT_TTL, &ttl_ns))
         return OPTS_EXIT_USAGE;
-    if (ttl_ns < PART_TTL_MIN_MS * MS || ttl_ns > PART_TTL_MAX_MS * MS)
+    if (ttl_ns < TOKEN_TTL_MIN_MS * MS || ttl_ns > TOKEN_TTL_MAX_MS * MS)
         return client_usage(c, "bad value \"%s\" for --ttl: allowed with a token is 3s to 1d",
                             c->option[CLIENT_TTL]);
-    if (strlen(value) > PART_VALUE_MAX)
+    if (strlen(value) > TOKEN_VALUE_MAX)
         return client_usage(c, "the value has %zu bytes: allowed with a token are %d",
-                            strlen(c->words[1]), PART_VALUE_MAX - 1);
+                            strlen(c->words[1]), TOKEN_VALUE_MAX - 1);
     status = token_parse_path(c, &a->conn, c->words[0], &path);
     if (status)
         return status;
-    a->put = (struct part_put){
+    a->put = (struct token_caller_put){
         .path = path, .value = {value, strlen(value)}, .ttl_ms = ttl_ns / MS, .is_first = true};
     token_conn_anchor_files(c); /* the keeper leaves the working directory */
     arc4random_buf(a->put.id, sizeof a->put.id);
@@ -149,7 +149,7 @@ int client_announce_by_token(struct client *c)
         status = child_check(c); /* or a mistyped COMMAND would cost the file that is there */
     if (!status)
         status = put_first(&a);
-    part_close(a.conn.caller);
+    token_caller_close(a.conn.caller);
     a.conn.caller = NULL;
 
     a.conn.most_ms = a.put.ttl_ms / 4; /* two tries at a member that hangs leave time for another */

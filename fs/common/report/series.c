@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "fs/common/report/health.h"
-#include "replica/lines.h"
+#include "replica/tokens.h"
 #include "store/base/hex.h"
 
 /* Bucket i of a struct replica_hist counts durations below HIST_FIRST_S * 2^i. */

@@ -86,7 +86,7 @@ void control__open_followers(fuse_req_t req, fuse_ino_t node, struct fuse_file_i
     open_roll(req, node, fi, ROLL_FOLLOWERS);
 }
 
-void control__open_parts(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+void control__open_tokens(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
-    open_roll(req, node, fi, ROLL_PARTS);
+    open_roll(req, node, fi, ROLL_TOKENS);
 }

@@ -25,7 +25,7 @@ static const struct control_row rows[] = {
     {.name = "members", .mode = S_IFDIR | 0755, .view = FS_VIEW_MEMBERS},
     {.name = "members-line", .mode = S_IFREG | 0444, .read = control__read_members_line, .newest = true},
     {.name = "metrics", .mode = S_IFREG | 0444, .read = control__read_metrics},
-    {.name = "parts", .mode = S_IFREG | 0600, .open = control__open_parts, .command = control__command_parts, .members_only = true},
+    {.name = "parts", .mode = S_IFREG | 0600, .open = control__open_tokens, .command = control__command_tokens, .members_only = true},
     {.name = "readers", .mode = S_IFREG | 0600, .open = control__open_readers, .command = control__command_readers, .members_only = true},
     {.name = "readers-seen", .mode = S_IFREG | 0400, .read = control__read_readers_seen},
     {.name = "revision", .mode = S_IFREG | 0444, .read = control__read_revision, .newest = true},

@@ -71,7 +71,7 @@ int control__read_metrics(const struct service *sv, const char *child, struct bu
 
 void control__open_readers(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 void control__open_followers(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
-void control__open_parts(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
+void control__open_tokens(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 
 /* ---- holders.c ---- */
 

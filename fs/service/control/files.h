@@ -79,7 +79,7 @@ int control__read_readers_seen(const struct service *sv, const char *child, stru
 int control__command_readers(const struct service *sv, const char *child, const char *line,
                              struct control_command *cmd, struct buf *why);
 
-enum roll_file { ROLL_READERS, ROLL_FOLLOWERS, ROLL_PARTS };
+enum roll_file { ROLL_READERS, ROLL_FOLLOWERS, ROLL_TOKENS };
 
 /* Makes the content of that file from an answered roll call. */
 int control__print_roll(const struct service *sv, enum roll_file file, struct replica_roll *roll,
@@ -88,12 +88,12 @@ void control__free_roll(struct replica_roll *roll);
 /* 0 on a member. On a reader QE_PERM, with a sentence. */
 int control__members_only(const struct service *sv, struct buf *why);
 
-/* ---- parts.c ---- */
+/* ---- tokens.c ---- */
 
 int control__read_members_line(const struct service *sv, const char *child, struct buf *out);
-int control__print_parts(const struct service *sv, struct replica_roll *roll, struct buf *out);
-int control__command_parts(const struct service *sv, const char *child, const char *line,
-                           struct control_command *cmd, struct buf *why);
+int control__print_tokens(const struct service *sv, struct replica_roll *roll, struct buf *out);
+int control__command_tokens(const struct service *sv, const char *child, const char *line,
+                            struct control_command *cmd, struct buf *why);
 
 /* ---- holders.c ---- */
 

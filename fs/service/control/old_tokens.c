@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "replica/lines.h"
+#include "replica/tokens.h"
 #include "store/base/hex.h"
 #include "store/base/units.h"
 
@@ -32,11 +32,12 @@ static void add_name(struct names *names, const char *name)
         names->n_shown++;
 }
 
-static int load_rules(const struct search *s, int64_t rev, const char *name, struct part_rules *out)
+static int load_rules(const struct search *s, int64_t rev, const char *name,
+                      struct token_rules *out)
 {
     struct store_attr file;
     struct buf why = {0};
-    const int err = part_rules_load(s->sv->reader, rev, name, out, &file, &why);
+    const int err = token_rules_load(s->sv->reader, rev, name, out, &file, &why);
 
     buf_fini(&why);
     return err;
@@ -44,20 +45,20 @@ static int load_rules(const struct search *s, int64_t rev, const char *name, str
 
 /* The age of the entry in .quorum-parts proves nothing, because an editor creates it anew. So
  * history decides, and without history the secret counts as old. */
-static bool is_old(const struct search *s, const char *name, const struct part_secret *secret)
+static bool is_old(const struct search *s, const char *name, const struct token_secret *secret)
 {
-    struct part_rules then = {0};
+    struct token_rules then = {0};
     const int err = load_rules(s, s->rev, name, &then);
     bool found = err && err != QE_NOENT;
 
     for (size_t i = 0; !err && !found && i < then.n_secrets; i++)
         found = !memcmp(then.secrets[i].key, secret->key, sizeof secret->key);
-    part_rules_fini(&then);
+    token_rules_fini(&then);
     return found;
 }
 
 /* A token that was made with --via accepts any member that has its proof. */
-static bool needs_old_key(const struct search *s, const char *name, const struct part_rules *rules)
+static bool needs_old_key(const struct search *s, const char *name, const struct token_rules *rules)
 {
     const int64_t now_s = replica_time_ns(s->sv->replica) / SECOND;
 
@@ -73,15 +74,15 @@ static bool needs_old_key(const struct search *s, const char *name, const struct
 static bool check_access_token(void *data, const void *bytes, size_t len, uint64_t ino)
 {
     struct search *s = data;
-    struct part_rules rules = {0};
+    struct token_rules rules = {0};
     char name[STORE_NAME_MAX + 1];
 
     (void)ino;
     snprintf(name, sizeof name, "%.*s", (int)len, (const char *)bytes);
-    if (part_name_ok(name) &&
+    if (token_name_ok(name) &&
         (load_rules(s, STORE_HEAD, name, &rules) || needs_old_key(s, name, &rules)))
         add_name(&s->access, name);
-    part_rules_fini(&rules);
+    token_rules_fini(&rules);
     return true;
 }
 

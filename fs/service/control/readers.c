@@ -39,8 +39,8 @@ int control__print_roll(const struct service *sv, enum roll_file file, struct re
 {
     int err = 0;
 
-    if (file == ROLL_PARTS)
-        return control__print_parts(sv, roll, out);
+    if (file == ROLL_TOKENS)
+        return control__print_tokens(sv, roll, out);
     if (file == ROLL_FOLLOWERS) /* a follower that refuses may be among those that are missing */
         return roll->is_cut ? QE_FBIG : buf_append(out, roll->reports.data, roll->reports.len);
     for (size_t i = 0; !err && i < roll->n; i++)

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "replica/lines.h"
+#include "replica/tokens.h"
 #include "store/base/hex.h"
 #include "store/base/units.h"
 
@@ -23,12 +23,12 @@ static unsigned kind_of(const char *line)
         const char *word;
         unsigned kind;
     } words[] = {
-        {PART_EXTENSION "syntax", RIGHTS},    {"key", SECRETS}, {PART_EXTENSION "proof", SECRETS},
-        {PART_EXTENSION "previous", SECRETS}, {"until", UNTIL}, {"since", SINCE},
-        {PART_EXTENSION "via", VIA}};
+        {TOKEN_EXTENSION "syntax", RIGHTS},    {"key", SECRETS}, {TOKEN_EXTENSION "proof", SECRETS},
+        {TOKEN_EXTENSION "previous", SECRETS}, {"until", UNTIL}, {"since", SINCE},
+        {TOKEN_EXTENSION "via", VIA}};
 
-    for (enum part_right right = PART_READ; right < PART_RIGHTS; right++)
-        if (begins_with(line, part_right_word(right)))
+    for (enum token_right right = TOKEN_READ; right < TOKEN_RIGHTS; right++)
+        if (begins_with(line, token_right_word(right)))
             return RIGHTS;
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
         if (begins_with(line, words[i].word))
@@ -41,32 +41,32 @@ static int append_previous(const struct service *sv, const struct buf *file, int
                            struct buf *out, struct buf *why)
 {
     const int64_t now_s = replica_time_ns(sv->replica) / SECOND;
-    struct part_rules rules;
+    struct token_rules rules;
     int n_kept = 0;
-    int err = part_rules_parse("x", (struct store_bytes){file->data, file->len}, &rules, why);
+    int err = token_rules_parse("x", (struct store_bytes){file->data, file->len}, &rules, why);
 
     for (size_t i = 0; !err && grace_s > 0 && i < rules.n_secrets; i++) {
-        const struct part_secret *s = &rules.secrets[i];
+        const struct token_secret *s = &rules.secrets[i];
         const int64_t own_s = i ? s->until_s : rules.until_s;
         const int64_t until_s = own_s && own_s <= now_s + grace_s ? own_s : now_s + grace_s + 1;
-        char until[PART_UNTIL_SIZE], key[HEX_SIZE(STORE_KEY_SIZE)], proof[sizeof key];
+        char until[TOKEN_UNTIL_SIZE], key[HEX_SIZE(STORE_KEY_SIZE)], proof[sizeof key];
 
-        part_until_text(until_s, until);
+        token_until_text(until_s, until);
         hex_put(s->key, sizeof s->key, key);
         hex_put(s->proof, s->has_proof ? sizeof s->proof : 0, proof);
         if (until_s <= now_s || (rules.until_s && rules.until_s <= now_s))
             continue;
-        err = buf_printf(out, PART_EXTENSION "previous %s %s %s\n", until, key, proof);
+        err = buf_printf(out, TOKEN_EXTENSION "previous %s %s %s\n", until, key, proof);
         n_kept++;
     }
-    if (!err && n_kept == PART_SECRETS_MAX) {
+    if (!err && n_kept == TOKEN_SECRETS_MAX) {
         buf_printf(why,
                    "%d old secrets are still in their grace period, which is the limit: wait until "
                    "one ends, or end them all with --grace 0s",
-                   PART_SECRETS_MAX - 1);
+                   TOKEN_SECRETS_MAX - 1);
         err = QE_INVAL;
     }
-    part_rules_fini(&rules);
+    token_rules_fini(&rules);
     return err;
 }
 

@@ -214,7 +214,7 @@ static int add(struct changer *c, const Qfr__Entry *e)
 
     if (!*e->path || (!S_ISREG(e->mode) && !S_ISDIR(e->mode) && !is_link))
         return QE_INVAL;
-    if (!permit_allows(c->r, PART_PUBLISH, e->path))
+    if (!permit_allows(c->r, TOKEN_PUBLISH, e->path))
         return make_above(c, e);
     if (fault && !was_so(c, e)) {
         buf_printf(&c->r->why, "\"%.200s\": %s", e->path, fault);

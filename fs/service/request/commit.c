@@ -168,7 +168,7 @@ int commit_grant_lease(struct request *r, const struct store_command *as, int64_
     int err;
 
     snprintf(census.prefix, sizeof census.prefix, SERVED_TTL_LEASE "%" PRIx64 "-",
-             r->token ? part_hash(r->token, strlen(r->token)) : 0);
+             r->token ? listing_hash(r->token, strlen(r->token)) : 0);
     snprintf(name, sizeof name, "%s%08x%08x", census.prefix, arc4random(), arc4random());
     op.name = (struct store_bytes){name, strlen(name)};
     err = r->token ? store_leases(r->sv.reader, census.prefix, count_lease, &census) : 0;

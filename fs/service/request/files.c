@@ -48,9 +48,9 @@ static int read_followers(struct request *r)
     return call_roll(r, ROLL_FOLLOWERS);
 }
 
-static int read_parts(struct request *r)
+static int read_tokens(struct request *r)
 {
-    return call_roll(r, ROLL_PARTS);
+    return call_roll(r, ROLL_TOKENS);
 }
 
 static int read_holders(struct request *r)
@@ -91,7 +91,7 @@ static const struct row rows[] = {
     {"invitations", control__read_invitations, control__command_invitations, .members_only = true},
     {"leader", control__read_leader, control__command_leader, .members_only = true},
     {"members-line", control__read_members_line, .newest = true},
-    {"parts", .command = control__command_parts, .read_slowly = read_parts, .members_only = true},
+    {"parts", .command = control__command_tokens, .read_slowly = read_tokens, .members_only = true},
     {"readers", .command = control__command_readers, .read_slowly = read_readers,
      .members_only = true},
     {"readers-seen", .read = control__read_readers_seen},

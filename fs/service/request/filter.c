@@ -42,10 +42,10 @@ int filter_status(struct request *r)
 
 static bool concerns_escaped(const struct request *r, const char *text, size_t len)
 {
-    char path[3 * PART_PATH_MAX + 1];
+    char path[3 * TOKEN_PATH_MAX + 1];
 
     snprintf(path, sizeof path, "%.*s", (int)len, text);
-    return permit_concerns(r, PART_HISTORY, text_unescape(path));
+    return permit_concerns(r, TOKEN_HISTORY, text_unescape(path));
 }
 
 /* Each link ends with an escaped newline. */
@@ -92,10 +92,10 @@ static bool is_same_follower(const char *line, const char *other)
 static bool may_read_path_of(const struct request *r, const char *line)
 {
     const struct store_bytes field = field_of(line, PATH);
-    char path[3 * PART_PATH_MAX + 1];
+    char path[3 * TOKEN_PATH_MAX + 1];
 
     snprintf(path, sizeof path, "%.*s", (int)field.len, (const char *)field.data);
-    return permit_allows(r, PART_READ, text_unescape(path));
+    return permit_allows(r, TOKEN_READ, text_unescape(path));
 }
 
 static int filter_report(const struct request *r, char *line, bool shows_why, struct buf *out)
@@ -165,12 +165,12 @@ static int filter_token(const struct request *r, char *line, struct buf *out)
         const char *field = strsep(&line, "\t");
         bool is_kept = false;
 
-        for (enum part_right right = PART_READ; i >= FIELDS && right < PART_RIGHTS; right++) {
-            const size_t len = strlen(part_right_word(right));
+        for (enum token_right right = TOKEN_READ; i >= FIELDS && right < TOKEN_RIGHTS; right++) {
+            const size_t len = strlen(token_right_word(right));
 
-            if (!strncmp(field, part_right_word(right), len) && field[len] == ' ')
-                is_kept = part_rule_gives(&(struct part_rule){.right = right}, PART_READ) &&
-                          permit_concerns(r, PART_HISTORY, field + len + 1);
+            if (!strncmp(field, token_right_word(right), len) && field[len] == ' ')
+                is_kept = token_rule_gives(&(struct token_rule){.right = right}, TOKEN_READ) &&
+                          permit_concerns(r, TOKEN_HISTORY, field + len + 1);
         }
         concerns = concerns || is_kept;
         err = is_kept || i < FIELDS ? buf_printf(out, "%s%s", i ? "\t" : "", field) : 0;

@@ -9,15 +9,15 @@
 enum {
     PAGE_NAMES = 256,
     REPLY_BYTES_MAX = 64 << 20,
-    ABOVE_MAX = 4096 /* entries besides PART_NAMES_MAX */
+    ABOVE_MAX = 4096 /* entries besides TOKEN_NAMES_MAX */
 };
 
 struct lister {
     struct request *r;
     const Qfr__List *list;
     int64_t rev;
-    enum part_right right;
-    char path[PART_PATH_MAX + 1];
+    enum token_right right;
+    char path[TOKEN_PATH_MAX + 1];
     size_t n_names;
     int err; /* of a callback */
 };
@@ -35,7 +35,7 @@ static int pack(struct lister *l, Qfr__Entry *e)
 {
     Qfr__Reply reply = QFR__REPLY__INIT;
 
-    if (++l->n_names > PART_NAMES_MAX + ABOVE_MAX || l->r->content.len > REPLY_BYTES_MAX)
+    if (++l->n_names > TOKEN_NAMES_MAX + ABOVE_MAX || l->r->content.len > REPLY_BYTES_MAX)
         return too_large(l);
     if (l->n_names % PAGE_NAMES == 0 && l->r->cancel.is_cancelled(l->r->cancel.data))
         return QE_SHUTDOWN;
@@ -53,7 +53,7 @@ static Qfr__Entry entry_of(struct lister *l, const struct store_attr *a)
     e.uid = a->uid;
     e.gid = a->gid;
     e.size = S_ISDIR(a->mode) ? 0 : (uint64_t)a->size;
-    if (permit_allows(l->r, PART_HISTORY, l->path)) {
+    if (permit_allows(l->r, TOKEN_HISTORY, l->path)) {
         e.mod_revision = a->mod_rev;
         e.has_lease = a->lease != 0;
     }
@@ -83,7 +83,7 @@ static bool pack_whole(void *data, const struct store_whole *w)
     struct store_xattr x;
     size_t cap = 0;
 
-    e.hash = S_ISDIR(e.mode) ? 0 : part_hash(w->content.data, w->content.len);
+    e.hash = S_ISDIR(e.mode) ? 0 : listing_hash(w->content.data, w->content.len);
     if (S_ISLNK(e.mode) || l->list->detail == QFR__LIST__DETAIL__CONTENTS)
         e.content = (ProtobufCBinaryData){w->content.len, (uint8_t *)(uintptr_t)w->content.data};
     for (size_t at = 0; !l->err && has_history && store_xattr_next(w->xattrs, &at, &x);)
@@ -116,7 +116,7 @@ static int step(struct lister *l, struct store_attr *a, const char *name, size_t
 {
     const size_t at = strlen(l->path);
 
-    if (at + (at > 0) + len > PART_PATH_MAX)
+    if (at + (at > 0) + len > TOKEN_PATH_MAX)
         return too_large(l);
     if (at)
         l->path[at] = '/';
@@ -141,10 +141,10 @@ static int visit_name(struct lister *l, struct store_attr dir, struct store_byte
 /* The name in l->path by which rule `i` is reached; it is empty if there is none. */
 static struct store_bytes next_name(const struct lister *l, size_t i)
 {
-    const struct part_rule *rule = &l->r->rules.list[i];
+    const struct token_rule *rule = &l->r->rules.list[i];
     const char *name = "";
 
-    if (part_rule_gives(rule, l->right) && part_is_within(rule->path, l->path))
+    if (token_rule_gives(rule, l->right) && token_path_is_within(rule->path, l->path))
         name = rule->path + strlen(l->path) + (*l->path != 0);
     return (struct store_bytes){name, strcspn(name, "/")};
 }
@@ -223,7 +223,7 @@ static int visit_scope(struct lister *l, const Qfr__Scope *scope, const Qfr__Sco
     for (const char *name = scope->path; !err && *name; name += *name == '/') {
         const size_t len = strcspn(name, "/");
 
-        err = before && part_is_within(before->path, l->path) ? 0 : add(l, &a);
+        err = before && token_path_is_within(before->path, l->path) ? 0 : add(l, &a);
         if (!err)
             err = step(l, &a, name, len);
         name += len;
@@ -237,12 +237,12 @@ int request_list(struct request *r, const Qfr__List *list)
                        .list = list,
                        .rev = list->revision ? list->revision : r->head,
                        .right = list->revision && list->purpose != QFR__LIST__PURPOSE__HURRIED
-                                    ? PART_HISTORY
-                                    : PART_READ};
+                                    ? TOKEN_HISTORY
+                                    : TOKEN_READ};
     Qfr__Reply reply = QFR__REPLY__INIT;
     struct store_glance g;
     int err =
-        list->n_scopes > PART_NAMES_MAX ? too_large(&l) : store_rev_exists(r->sv.reader, l.rev);
+        list->n_scopes > TOKEN_NAMES_MAX ? too_large(&l) : store_rev_exists(r->sv.reader, l.rev);
 
     for (size_t i = 0; !err && i < list->n_scopes; i++)
         err = visit_scope(&l, list->scopes[i], i ? list->scopes[i - 1] : NULL);

@@ -6,25 +6,25 @@
 #include "fs/service/request/filter.h"
 #include "fs/service/request/request.h"
 
-bool permit_allows(const struct request *r, enum part_right right, const char *path)
+bool permit_allows(const struct request *r, enum token_right right, const char *path)
 {
-    return !r->token || part_allows(&r->rules, right, path);
+    return !r->token || token_allows(&r->rules, right, path);
 }
 
-bool permit_concerns(const struct request *r, enum part_right right, const char *path)
+bool permit_concerns(const struct request *r, enum token_right right, const char *path)
 {
-    return !r->token || part_concerns(&r->rules, right, path);
+    return !r->token || token_concerns(&r->rules, right, path);
 }
 
-static int refuse(struct request *r, enum part_right right, const char *path)
+static int refuse(struct request *r, enum token_right right, const char *path)
 {
     size_t n = 0;
 
-    buf_printf(&r->why, "the token \"%s\" lacks the right --%s", r->token, part_right_word(right));
+    buf_printf(&r->why, "the token \"%s\" lacks the right --%s", r->token, token_right_word(right));
     if (*path)
         buf_printf(&r->why, " for \"%.200s\"", path);
     for (size_t i = 0; i < r->rules.n && n < 4; i++)
-        if (part_rule_gives(&r->rules.list[i], right))
+        if (token_rule_gives(&r->rules.list[i], right))
             buf_printf(&r->why, "%s\"%.100s\"",
                        n++     ? ", "
                        : *path ? "; it has it for "
@@ -34,9 +34,9 @@ static int refuse(struct request *r, enum part_right right, const char *path)
 }
 
 /* `or_above`: the path may also lie above one that has the right. */
-static int demand(struct request *r, enum part_right right, const char *path, bool or_above)
+static int demand(struct request *r, enum token_right right, const char *path, bool or_above)
 {
-    if (*path && !part_path_is_plain(path)) {
+    if (*path && !token_path_is_plain(path)) {
         buf_printf(&r->why, "the path \"%.200s\" is too long, or is not of the form a/b", path);
         return QE_INVAL;
     }
@@ -53,18 +53,18 @@ static int demand_revision(const struct request *r, int64_t rev)
 
 static int check_hurried(struct request *r, const Qfr__Request *call)
 {
-    return part_shows_hurried(&r->rules) ? demand(r, PART_READ, call->hurried->path, true)
-                                         : QE_ACCES;
+    return token_shows_hurried(&r->rules) ? demand(r, TOKEN_READ, call->hurried->path, true)
+                                          : QE_ACCES;
 }
 
 static int check_hurried_list(struct request *r, const Qfr__List *list)
 {
     char root[] = "";
     struct log_hurried found;
-    int err = part_shows_hurried(&r->rules) && list->revision > 0 ? 0 : QE_ACCES;
+    int err = token_shows_hurried(&r->rules) && list->revision > 0 ? 0 : QE_ACCES;
 
     for (size_t i = 0; !err && i < list->n_scopes; i++)
-        err = demand(r, PART_READ, list->scopes[i]->path, true);
+        err = demand(r, TOKEN_READ, list->scopes[i]->path, true);
     if (!err)
         err = request_find_hurried(
             r, &(Qfr__Log){.path = root, .after = list->revision - 1, .last = list->revision},
@@ -77,9 +77,9 @@ static int check_list(struct request *r, const Qfr__Request *call)
 {
     const Qfr__List *list = call->list;
     const bool shows = list->purpose == QFR__LIST__PURPOSE__SHOW;
-    const enum part_right right = list->purpose == QFR__LIST__PURPOSE__CHANGE ? PART_PUBLISH
-                                  : list->revision || !shows                  ? PART_HISTORY
-                                                                              : PART_READ;
+    const enum token_right right = list->purpose == QFR__LIST__PURPOSE__CHANGE ? TOKEN_PUBLISH
+                                   : list->revision || !shows                  ? TOKEN_HISTORY
+                                                                               : TOKEN_READ;
     int err;
 
     if (list->purpose == QFR__LIST__PURPOSE__HURRIED)
@@ -93,7 +93,7 @@ static int check_list(struct request *r, const Qfr__Request *call)
 
 static int check_log(struct request *r, const Qfr__Request *call)
 {
-    const int err = demand(r, PART_HISTORY, call->log->path, true);
+    const int err = demand(r, TOKEN_HISTORY, call->log->path, true);
 
     return err ? err : demand_revision(r, call->log->after);
 }
@@ -101,7 +101,7 @@ static int check_log(struct request *r, const Qfr__Request *call)
 static int check_at(struct request *r, const Qfr__Request *call)
 {
     (void)call;
-    return demand(r, PART_HISTORY, "", true);
+    return demand(r, TOKEN_HISTORY, "", true);
 }
 
 static int demand_all(struct request *r, char *const *paths, size_t n)
@@ -109,7 +109,7 @@ static int demand_all(struct request *r, char *const *paths, size_t n)
     int err = 0;
 
     for (size_t i = 0; !err && i < n; i++)
-        err = demand(r, PART_PUBLISH, paths[i], false);
+        err = demand(r, TOKEN_PUBLISH, paths[i], false);
     return err;
 }
 
@@ -117,7 +117,7 @@ static int demand_all(struct request *r, char *const *paths, size_t n)
 static int check_change(struct request *r, const Qfr__Request *call)
 {
     const Qfr__Change *x = call->change;
-    int err = demand(r, PART_PUBLISH, "", true);
+    int err = demand(r, TOKEN_PUBLISH, "", true);
 
     if (!err)
         err = demand_all(r, x->compared, x->n_compared);
@@ -126,9 +126,9 @@ static int check_change(struct request *r, const Qfr__Request *call)
     if (!err)
         err = demand_all(r, x->touched, x->n_touched);
     for (size_t i = 0; !err && i < x->n_entries; i++)
-        err = demand(r, PART_PUBLISH, x->entries[i]->path, S_ISDIR(x->entries[i]->mode));
+        err = demand(r, TOKEN_PUBLISH, x->entries[i]->path, S_ISDIR(x->entries[i]->mode));
     if (!err && x->is_put && x->n_entries) /* the last entry gets or loses a lease */
-        err = demand(r, PART_PUBLISH, x->entries[x->n_entries - 1]->path, false);
+        err = demand(r, TOKEN_PUBLISH, x->entries[x->n_entries - 1]->path, false);
     if (!err && x->from_revision)
         err = demand_revision(r, x->from_revision);
     return err ? err : x->base_revision ? demand_revision(r, x->base_revision) : QE_INVAL;
@@ -167,13 +167,13 @@ static bool stays_inside(const struct request *r, const Qfr__Entry *link)
 
         stays = end > link->path;
         end = slash ? slash : link->path;
-        goes_up = part_is_within(rest, "..");
+        goes_up = token_path_is_within(rest, "..");
         rest += goes_up ? 2 + strspn(rest + 2, "/") : 0;
     }
     stays = stays && !buf_printf(&path, "%.*s/%s", (int)(end - link->path), link->path, rest);
     buf_clear(&target);
-    stays = stays && !part_path_take(buf_cstr(&path), NULL, &target) &&
-            permit_allows(r, PART_PUBLISH, buf_cstr(&target));
+    stays = stays && !token_path_take(buf_cstr(&path), NULL, &target) &&
+            permit_allows(r, TOKEN_PUBLISH, buf_cstr(&target));
     buf_fini(&target);
     buf_fini(&path);
     return stays;
@@ -194,13 +194,13 @@ int permit_read_file(struct request *r, const char *path)
 {
     static const struct {
         const char *name;
-        enum part_right right;            /* for any path */
+        enum token_right right;           /* for any path */
         int (*filter)(struct request *r); /* NULL: it sees all */
-    } rows[] = {{"revision", PART_HISTORY, NULL},
-                {"status", PART_HISTORY, filter_status},
-                {"followers", PART_HISTORY, filter_followers},
-                {"parts", PART_HISTORY, filter_tokens},
-                {"snapshot.db", PART_BACKUP, NULL}};
+    } rows[] = {{"revision", TOKEN_HISTORY, NULL},
+                {"status", TOKEN_HISTORY, filter_status},
+                {"followers", TOKEN_HISTORY, filter_followers},
+                {"parts", TOKEN_HISTORY, filter_tokens},
+                {"snapshot.db", TOKEN_BACKUP, NULL}};
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         int err;

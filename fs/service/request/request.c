@@ -23,7 +23,7 @@ int request_reply(struct request *r, const Qfr__Reply *reply)
 /* The rename of a directory above a token's path changes what that path has. */
 static bool shows_event(const void *data, const char *path, bool is_moved_directory)
 {
-    return (is_moved_directory ? permit_concerns : permit_allows)(data, PART_HISTORY, path);
+    return (is_moved_directory ? permit_concerns : permit_allows)(data, TOKEN_HISTORY, path);
 }
 
 static int read_log(struct request *r, const Qfr__Log *log)
@@ -49,7 +49,7 @@ static int read_log(struct request *r, const Qfr__Log *log)
 static bool may_read(const void *data, const char *path, bool is_moved_directory)
 {
     (void)is_moved_directory;
-    return permit_allows(data, PART_READ, path);
+    return permit_allows(data, TOKEN_READ, path);
 }
 
 int request_find_hurried(struct request *r, const Qfr__Log *log, struct log_hurried *out)
@@ -150,7 +150,7 @@ static int come_to_head(struct request *r)
     replica_glance(r->sv.replica, &g);
     r->head = g.rev;
     if (!err && r->token &&
-        (part_rules_load(r->sv.reader, r->head, r->token, &r->rules, &file, &why) ||
+        (token_rules_load(r->sv.reader, r->head, r->token, &r->rules, &file, &why) ||
          file.mod_rev != r->token_rev))
         err = QE_AGAIN;
     buf_fini(&why);
@@ -206,7 +206,7 @@ int request_answer(struct request *r, char *text, size_t len)
         err = buf_append(&all, r->content.data, r->content.len);
     buf_move(&r->content, &all);
     buf_fini(&r->why);
-    part_rules_fini(&r->rules);
+    token_rules_fini(&r->rules);
     return err;
 }
 

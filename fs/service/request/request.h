@@ -6,7 +6,7 @@
 #include "fs/common/request.pb-c.h"
 #include "fs/service/service.h"
 #include "fs/service/txn/staging.h"
-#include "replica/lines.h"
+#include "replica/tokens.h"
 
 struct request {
     struct service sv;
@@ -16,8 +16,8 @@ struct request {
     const char *token; /* its name; NULL: the socket, which has all rights */
     int64_t token_rev; /* as in replica_token_request */
 
-    struct part_rules rules; /* of the token, as of `head` */
-    int64_t head;            /* no later revision is shown */
+    struct token_rules rules; /* of the token, as of `head` */
+    int64_t head;             /* no later revision is shown */
 
     /* The answer. */
     struct buf content, why;
@@ -42,8 +42,8 @@ int request_find_hurried(struct request *r, const Qfr__Log *log, struct log_hurr
 
 /* ---- permit.c: what a token may ask ---- */
 
-bool permit_allows(const struct request *r, enum part_right right, const char *path);
-bool permit_concerns(const struct request *r, enum part_right right, const char *path);
+bool permit_allows(const struct request *r, enum token_right right, const char *path);
+bool permit_concerns(const struct request *r, enum token_right right, const char *path);
 /* These return 0, or an error with a sentence. They go by the text, before the tree is asked. */
 int permit_call(struct request *r, const Qfr__Request *call);
 int permit_read_file(struct request *r,

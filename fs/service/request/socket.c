@@ -53,7 +53,7 @@ static bool receive_all(const struct connection *c, struct buf *out)
 
         if (n == 0)
             return true;
-        if (n > 0 ? out->len > PART_REQUEST_MAX || buf_append(out, piece, (size_t)n)
+        if (n > 0 ? out->len > TOKEN_REQUEST_MAX || buf_append(out, piece, (size_t)n)
                   : errno != EAGAIN || !await(c->socket, c->fd, POLLIN, STALL_MS))
             return false;
     }

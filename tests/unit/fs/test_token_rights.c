@@ -25,14 +25,14 @@ static int setup(void **state)
 
     r = (struct request){.token = "web1", .head = HEAD};
     *state = &r;
-    return part_rules_parse(r.token, (struct store_bytes){TOKEN, strlen(TOKEN)}, &r.rules, &r.why);
+    return token_rules_parse(r.token, (struct store_bytes){TOKEN, strlen(TOKEN)}, &r.rules, &r.why);
 }
 
 static int teardown(void **state)
 {
     struct request *r = *state;
 
-    part_rules_fini(&r->rules);
+    token_rules_fini(&r->rules);
     buf_fini(&r->why);
     return 0;
 }
@@ -67,12 +67,12 @@ static void each_right_includes_only_the_weaker_ones(void **state)
     const struct request *r = *state;
     static const struct {
         const char *path;
-        bool allowed[PART_RIGHTS];
+        bool allowed[TOKEN_RIGHTS];
     } rows[] = {
-        {"hosts/web1/key", {[PART_READ] = true}},
-        {"services/web1", {[PART_WRITE] = true}},
-        {"logs", {[PART_READ] = true, [PART_HISTORY] = true}},
-        {"apps/web/a/b", {[PART_READ] = true, [PART_HISTORY] = true, [PART_PUBLISH] = true}},
+        {"hosts/web1/key", {[TOKEN_READ] = true}},
+        {"services/web1", {[TOKEN_WRITE] = true}},
+        {"logs", {[TOKEN_READ] = true, [TOKEN_HISTORY] = true}},
+        {"apps/web/a/b", {[TOKEN_READ] = true, [TOKEN_HISTORY] = true, [TOKEN_PUBLISH] = true}},
         {"hosts/web10"},
         {"apps/web/../db"},
         {"apps"},
@@ -80,9 +80,9 @@ static void each_right_includes_only_the_weaker_ones(void **state)
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-        for (enum part_right right = PART_READ; right < PART_RIGHTS; right++)
+        for (enum token_right right = TOKEN_READ; right < TOKEN_RIGHTS; right++)
             if (permit_allows(r, right, rows[i].path) != rows[i].allowed[right])
-                fail_msg("wrong answer for --%s \"%s\"", part_right_word(right), rows[i].path);
+                fail_msg("wrong answer for --%s \"%s\"", token_right_word(right), rows[i].path);
 }
 
 static void every_path_of_a_change_needs_the_right_to_publish(void **state)

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "replica/member.h"
-#include "replica/parts/server.h"
+#include "replica/tokens/server.h"
 #include "store/base/clock.h"
 #include "store/base/hex.h"
 #include "store/base/units.h"
@@ -23,7 +23,7 @@ enum secret { CURRENT, PREVIOUS, UNKNOWN, SECRETS };
 
 static struct kit kit;
 static struct replica member;
-static struct parts server;
+static struct token_server server;
 static uint64_t directory;
 static EVP_PKEY *keys[SECRETS], *shown_key;
 static int64_t now_ns;
@@ -55,15 +55,15 @@ int __wrap_replica_members_line(struct replica *r, struct buf *out)
     return buf_printf(out, "members");
 }
 
-void __wrap_tell_used(struct parts *p, const char *name)
+void __wrap_tell_used(struct token_server *ts, const char *name)
 {
 }
 
-void __wrap_visitor_send(struct parts *p, struct visitor *v, const Qfp__Answer *answer)
+void __wrap_visitor_send(struct token_server *ts, struct visitor *v, const Qfp__Answer *answer)
 {
 }
 
-void __wrap_visitor_refuse(struct parts *p, struct visitor *v, Qfp__Refusal__Cause cause,
+void __wrap_visitor_refuse(struct token_server *ts, struct visitor *v, Qfp__Refusal__Cause cause,
                            const char *text)
 {
     v->is_refused = true;
@@ -76,7 +76,7 @@ static void hash_of(enum secret secret, char out[HEX_SIZE(STORE_KEY_SIZE)])
     uint8_t print[STORE_KEY_SIZE], hash[STORE_KEY_SIZE];
 
     assert_int_equal(keys_print(keys[secret], print), 0);
-    assert_int_equal(part_key_of("ci", print, hash), 0);
+    assert_int_equal(token_key_of("ci", print, hash), 0);
     hex_put(hash, sizeof hash, out);
 }
 
@@ -104,7 +104,8 @@ static int setup(void **state)
     assert_int_equal(kit_mkdir(&kit, STORE_ROOT_INO, STORE_PARTS), 0);
     directory = kit.res.ino;
     member.store = kit.s;
-    server = (struct parts){.r = &member, .lock = PTHREAD_MUTEX_INITIALIZER, .views.reader = kit.r};
+    server = (struct token_server){
+        .r = &member, .lock = PTHREAD_MUTEX_INITIALIZER, .views.reader = kit.r};
     write_token("until 2040-01-02");
     now_ns = GRACE_END_S * SECOND - 1;
     clock_set(&fake);
@@ -134,7 +135,7 @@ static void connect_with(enum secret secret, struct visitor *out)
     out->hello = qfp__call__unpack(NULL, qfp__call__pack(&call, packed), packed);
     shown_key = keys[secret];
     server.n_strangers++;
-    grant_welcome(&server, out);
+    active_token_welcome(&server, out);
     assert_int_equal(out->is_refused, out->stage != VISITOR_SERVED);
 }
 
@@ -143,14 +144,14 @@ static bool accepts(enum secret secret)
     struct visitor connection;
 
     connect_with(secret, &connection);
-    grant_leave(&server, &connection);
+    active_token_leave(&server, &connection);
     return !connection.is_refused;
 }
 
 static bool may_stay(const struct visitor *connection)
 {
-    assert_int_equal(grants_check(&server, kit_glance(&kit).rev), 0);
-    return connection->grant && !connection->grant->is_void;
+    assert_int_equal(active_tokens_check(&server, kit_glance(&kit).rev), 0);
+    return connection->token && !connection->token->is_void;
 }
 
 static void a_token_is_refused_from_its_expiry_on(void **state)
@@ -191,7 +192,7 @@ static void an_open_connection_ends_at_the_expiry(void **state)
     assert_true(may_stay(&connection));
     now_ns++;
     assert_false(may_stay(&connection));
-    grant_leave(&server, &connection);
+    active_token_leave(&server, &connection);
 }
 
 static void an_open_connection_ends_when_its_token_changes(void **state)
@@ -200,12 +201,12 @@ static void an_open_connection_ends_when_its_token_changes(void **state)
 
     (void)state;
     connect_with(CURRENT, &connection);
-    grants_doubt(&server, NULL);
+    active_tokens_doubt(&server, NULL);
     assert_true(may_stay(&connection));
     write_token("until 2039-01-01");
-    grants_doubt(&server, NULL);
+    active_tokens_doubt(&server, NULL);
     assert_false(may_stay(&connection));
-    grant_leave(&server, &connection);
+    active_token_leave(&server, &connection);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)

@@ -76,7 +76,7 @@ int exchange_call(struct client *c, const Qfr__Request *request, Qfr__Reply **re
 
     *reply = NULL;
     qfr__request__pack(request, (uint8_t *)stpcpy(bytes, SERVED_CALL));
-    error = len > PART_REQUEST_MAX ? E2BIG : ask(c, &x);
+    error = len > TOKEN_REQUEST_MAX ? E2BIG : ask(c, &x);
     free(bytes);
     if (error == EINVAL && !c->reason && !c->endpoint->token && !was_sent)
         (void)endpoint_too_old(c);

@@ -15,7 +15,7 @@ _Static_assert((int)REVISION_CONTENTS == (int)QFR__LIST__DETAIL__CONTENTS &&
 struct listed {
     struct client *c;
     Qfr__Reply *reply; /* the entries point into it */
-    struct part_listing listing;
+    struct path_listing listing;
     enum revision_purpose purpose;
 };
 
@@ -44,7 +44,7 @@ static int ask(struct client *c, const struct revision_query *q, Qfr__Reply **re
     return error;
 }
 
-static void take_content(struct part_entry *e, Qfr__Entry *from)
+static void take_content(struct path_entry *e, Qfr__Entry *from)
 {
     if (e && !e->content && from->content.len == e->size) {
         e->content = from->content.data;
@@ -53,7 +53,7 @@ static void take_content(struct part_entry *e, Qfr__Entry *from)
 }
 
 /* The batch before is dropped, so that a large diff needs little memory. */
-static int fetch(void *data, struct part_entry *first)
+static int fetch(void *data, struct path_entry *first)
 {
     struct listed *l = data;
     struct revision_scope *scopes = client_memory(calloc(BATCH_FILES, sizeof *scopes));
@@ -65,7 +65,7 @@ static int fetch(void *data, struct part_entry *first)
     size_t bytes = 0;
     int error;
 
-    for (struct part_entry *e = l->listing.list; e < l->listing.list + l->listing.n; e++) {
+    for (struct path_entry *e = l->listing.list; e < l->listing.list + l->listing.n; e++) {
         if (S_ISREG(e->mode)) {
             free(e->content);
             e->content = NULL;
@@ -81,7 +81,7 @@ static int fetch(void *data, struct part_entry *first)
     if (error)
         return error;
     for (size_t i = 0; i < reply->n_entries; i++)
-        take_content(part_listing_find(&l->listing, reply->entries[i]->path), reply->entries[i]);
+        take_content(path_listing_find(&l->listing, reply->entries[i]->path), reply->entries[i]);
     qfr__reply__free_unpacked(reply, NULL);
     return first->content ? 0 : EBADMSG;
 }
@@ -90,14 +90,14 @@ static void release(void *data)
 {
     struct listed *l = data;
 
-    part_listing_fini(&l->listing);
+    path_listing_fini(&l->listing);
     qfr__reply__free_unpacked(l->reply, NULL);
     free(l);
 }
 
 static int by_path(const void *a, const void *b)
 {
-    return part_path_order((*(Qfr__Entry *const *)a)->path, (*(Qfr__Entry *const *)b)->path);
+    return listing_order((*(Qfr__Entry *const *)a)->path, (*(Qfr__Entry *const *)b)->path);
 }
 
 int listed_open(struct client *c, struct revision_query *query, struct side *out)
@@ -114,7 +114,7 @@ int listed_open(struct client *c, struct revision_query *query, struct side *out
         qsort(reply->entries, reply->n_entries, sizeof(Qfr__Entry *), by_path);
     for (size_t i = 0; i < reply->n_entries; i++) {
         Qfr__Entry *from = reply->entries[i];
-        const struct part_entry e = {.path = from->path,
+        const struct path_entry e = {.path = from->path,
                                      .mode = from->mode,
                                      .uid = from->uid,
                                      .gid = from->gid,
@@ -123,7 +123,7 @@ int listed_open(struct client *c, struct revision_query *query, struct side *out
                                      .details = from};
 
         if (i == 0 || by_path(&reply->entries[i - 1], &from))
-            take_content(client_memory(part_listing_add(&l->listing, &e)), from);
+            take_content(client_memory(path_listing_add(&l->listing, &e)), from);
     }
     query->rev = reply->revision;
     query->max_value = reply->max_value;

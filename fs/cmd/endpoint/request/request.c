@@ -92,7 +92,7 @@ int request_parse_path(struct client *c, const char *path, const char **out)
 {
     struct buf plain = {0};
     const char *fault =
-        *path ? part_path_take(trees_strip_mount(c, path), NULL, &plain) : "it is empty";
+        *path ? token_path_take(trees_strip_mount(c, path), NULL, &plain) : "it is empty";
 
     *out = client_format(c, "%s", buf_cstr(&plain));
     buf_fini(&plain);

@@ -10,7 +10,7 @@
 #include "fs/cmd/endpoint/request/token_conn.h"
 
 struct states {
-    struct part_listing before, now;
+    struct path_listing before, now;
 };
 
 /* The log leaves out what a token may only read. So it serves only if --history covers all of the
@@ -36,7 +36,7 @@ static void add_event(struct events *out, int64_t rev, const char *what, const c
     events_add(out, &(struct event){.line = copy, .rev = rev, .what = what, .path = copy});
 }
 
-static const char *word_for(const struct part_entry *was, const struct part_entry *is)
+static const char *word_for(const struct path_entry *was, const struct path_entry *is)
 {
     if (was && (was->mode & S_IFMT) == (is->mode & S_IFMT) && was->hash == is->hash)
         return "attrib";
@@ -45,19 +45,19 @@ static const char *word_for(const struct part_entry *was, const struct part_entr
     return S_ISLNK(is->mode) ? "symlink" : "put";
 }
 
-static void add_differences(struct events *out, const struct part_listing *before,
-                            const struct part_listing *now, int64_t rev)
+static void add_differences(struct events *out, const struct path_listing *before,
+                            const struct path_listing *now, int64_t rev)
 {
     for (size_t i = before->n; i-- > 0;) {
-        const struct part_entry *e = &before->list[i];
+        const struct path_entry *e = &before->list[i];
 
-        if (!e->is_way && !part_listing_find(now, e->path))
+        if (!e->is_way && !path_listing_find(now, e->path))
             add_event(out, rev, S_ISDIR(e->mode) ? "rmdir" : "delete", e->path);
     }
     for (size_t i = 0; i < now->n; i++) {
-        const struct part_entry *e = &now->list[i], *was = part_listing_find(before, e->path);
+        const struct path_entry *e = &now->list[i], *was = path_listing_find(before, e->path);
 
-        if (!e->is_way && (!was || part_entries_differ(was, e)))
+        if (!e->is_way && (!was || path_entries_differ(was, e)))
             add_event(out, rev, word_for(was, e), e->path);
     }
 }
@@ -67,7 +67,7 @@ static void ignore_path(void *data, const char *path)
     (void)data, (void)path;
 }
 
-static int await_state(struct token_conn *conn, struct part_listing *now, struct part_news *news)
+static int await_state(struct token_conn *conn, struct path_listing *now, struct token_news *news)
 {
     enum { WAIT_MS = 1000 };
     struct buf why = {0};
@@ -77,7 +77,7 @@ static int await_state(struct token_conn *conn, struct part_listing *now, struct
         status = token_conn_connect(conn);
     if (status)
         return status;
-    err = part_ask(conn->caller, WAIT_MS, now, ignore_path, NULL, news, &why);
+    err = token_caller_ask(conn->caller, WAIT_MS, now, ignore_path, NULL, news, &why);
     return err ? token_conn_fail(conn, err, &why) : 0;
 }
 
@@ -87,7 +87,7 @@ static int next(struct subscription *s, struct events *out)
 {
     struct token_conn *conn = s->c->endpoint->token;
     struct states *states = s->states;
-    struct part_news news = {0};
+    struct token_news news = {0};
     int status;
 
     if (out && conn->failures)
@@ -104,9 +104,9 @@ static int next(struct subscription *s, struct events *out)
     if (out)
         add_differences(out, &states->before, &states->now, news.rev);
     s->at = news.rev;
-    part_listing_fini(&states->before);
+    path_listing_fini(&states->before);
     for (size_t i = 0; i < states->now.n; i++)
-        client_memory(part_listing_add(&states->before, &states->now.list[i]));
+        client_memory(path_listing_add(&states->before, &states->now.list[i]));
     return 0;
 }
 
@@ -115,7 +115,7 @@ static int open_states(struct subscription *s, const char *typed)
     struct token_conn *conn = s->c->endpoint->token;
     int status = 0;
 
-    part_close(conn->caller);
+    token_caller_close(conn->caller);
     conn->caller = NULL;
     conn->follows = client_format(s->c, "%s", subscription_path(s));
     conn->typed = typed;
@@ -125,15 +125,15 @@ static int open_states(struct subscription *s, const char *typed)
     return status;
 }
 
-static struct part_listing *listing(struct states *states)
+static struct path_listing *listing(struct states *states)
 {
     return &states->now;
 }
 
 static void close_states(struct states *states)
 {
-    part_listing_fini(&states->before);
-    part_listing_fini(&states->now);
+    path_listing_fini(&states->before);
+    path_listing_fini(&states->now);
     free(states);
 }
 

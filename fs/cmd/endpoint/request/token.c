@@ -50,7 +50,7 @@ static int ask_member(struct client *c, struct exchange *x)
 
     if (ftruncate(x->fd, 0) || lseek(x->fd, 0, SEEK_SET))
         return errno;
-    err = part_request(conn->caller, x->request, &head, x->fd, &why);
+    err = token_caller_request(conn->caller, x->request, &head, x->fd, &why);
     x->was_sent = err != QE_BUSY && err != QE_NOTSUP;
     error = err ? errno_of(err) : exchange_parse_head(c, buf_cstr(&head));
     buf_fini(&head);

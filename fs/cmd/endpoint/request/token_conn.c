@@ -20,16 +20,16 @@ static bool is_in_variable(const struct client *c)
     return c->access_token && !strcmp(c->option[CLIENT_LINE], TOKEN_CONN_VARIABLE);
 }
 
-static int parse_file(struct client *c, struct part_line *out, uint64_t *sum, struct buf *why)
+static int parse_file(struct client *c, struct access_token *out, uint64_t *sum, struct buf *why)
 {
     const char *path = c->option[CLIENT_LINE];
     struct buf text = {0}, fault = {0};
     int err = is_in_variable(c) ? buf_printf(&text, "%s", c->access_token)
                                 : opts_read_text(path, &text, why);
 
-    if (!err && (err = part_line_take(buf_cstr(&text), out, &fault)))
+    if (!err && (err = access_token_take(buf_cstr(&text), out, &fault)))
         buf_printf(why, "\"%s\" has no token: %s", path, buf_cstr(&fault));
-    *sum = part_hash(text.data, text.len);
+    *sum = listing_hash(text.data, text.len);
     if (text.data)
         explicit_bzero(text.data, text.len);
     buf_fini(&text);
@@ -54,7 +54,7 @@ int token_conn_read(struct token_conn *conn)
 {
     const char *path = conn->c->option[CLIENT_LINE], *only = only_address(conn->c);
     struct buf why = {0}, members = {0};
-    struct part_line read;
+    struct access_token read;
     struct stat st;
     int status = 0;
 
@@ -66,16 +66,16 @@ int token_conn_read(struct token_conn *conn)
     if (conn->is_pipe)
         return 0;
     if (parse_file(conn->c, &read, &conn->file_sum, &why) ||
-        part_members_put(&read.members, &members)) {
+        token_members_put(&read.members, &members)) {
         status = client_usage(conn->c, "%s", buf_cstr(&why));
     } else {
-        if (conn->members_sum == part_hash(members.data, members.len))
+        if (conn->members_sum == listing_hash(members.data, members.len))
             read.members = conn->token.members;
-        conn->members_sum = part_hash(members.data, members.len);
+        conn->members_sum = listing_hash(members.data, members.len);
         conn->token = read;
         conn->is_pipe = !stat(path, &st) && !S_ISREG(st.st_mode);
     }
-    part_line_forget(&read);
+    access_token_forget(&read);
     buf_fini(&members);
     buf_fini(&why);
     return status;
@@ -83,13 +83,13 @@ int token_conn_read(struct token_conn *conn)
 
 bool token_conn_has_new_secret(const struct token_conn *conn)
 {
-    struct part_line read;
+    struct access_token read;
     struct buf why = {0};
     uint64_t sum;
     const bool is_new = !conn->is_pipe && !parse_file(conn->c, &read, &sum, &why) &&
                         memcmp(read.secret, conn->token.secret, sizeof read.secret) != 0;
 
-    part_line_forget(&read);
+    access_token_forget(&read);
     buf_fini(&why);
     return is_new;
 }
@@ -116,7 +116,7 @@ int token_conn_fail(struct token_conn *conn, int err, struct buf *why)
                            : client_format(conn->c, "the member: %s", buf_cstr(why));
 
     buf_fini(why);
-    part_close(conn->caller);
+    token_caller_close(conn->caller);
     conn->caller = NULL;
     return explain(conn, err, text);
 }
@@ -140,16 +140,16 @@ static bool is_final(int err)
     return !err || err == QE_NOENT || err == QE_ACCES || err == QE_INTR;
 }
 
-static int try_member(struct token_conn *conn, const struct part_member *member, int handshake_ms,
+static int try_member(struct token_conn *conn, const struct token_member *member, int handshake_ms,
                       struct buf *failures)
 {
     const struct replica_tls tls = {setting("QUORUMFS_TLS_CA"), setting("QUORUMFS_TLS_CERT"),
                                     setting("QUORUMFS_TLS_KEY")};
-    const struct part_waiting waiting = {conn->cancel_fd, (int)at_most(conn, PATIENCE_MS),
-                                         handshake_ms};
+    const struct token_waiting waiting = {conn->cancel_fd, (int)at_most(conn, PATIENCE_MS),
+                                          handshake_ms};
     struct buf why = {0};
-    const int err =
-        part_connect(&conn->token, member, &tls, conn->follows, waiting, &conn->caller, &why);
+    const int err = token_caller_connect(&conn->token, member, &tls, conn->follows, waiting,
+                                         &conn->caller, &why);
 
     conn->member = member->id;
     if (err != QE_AGAIN)
@@ -161,8 +161,8 @@ static int try_member(struct token_conn *conn, const struct part_member *member,
 }
 
 /* The member that has just failed may hang, so it comes last. */
-static struct part_member *pick_member(const struct token_conn *conn, struct part_members *untried,
-                                       uint32_t failed)
+static struct token_member *pick_member(const struct token_conn *conn,
+                                        struct token_members *untried, uint32_t failed)
 {
     size_t pick = arc4random() % untried->n;
 
@@ -178,12 +178,12 @@ static struct part_member *pick_member(const struct token_conn *conn, struct par
  * not, since they come in crowds, which make all handshakes slow. */
 static int try_members(struct token_conn *conn, uint32_t failed, struct buf *failures)
 {
-    struct part_members untried = conn->token.members, slow = {.n = 0};
+    struct token_members untried = conn->token.members, slow = {.n = 0};
     const bool hurries = !conn->follows && !conn->most_ms && untried.n > 1;
     int err = QE_IO;
 
     while (untried.n > 0 && !is_final(err)) {
-        struct part_member *pick = pick_member(conn, &untried, failed);
+        struct token_member *pick = pick_member(conn, &untried, failed);
 
         err = try_member(conn, pick, hurries ? HANDSHAKE_MS : 0, failures);
         if (err == QE_AGAIN)
@@ -200,7 +200,7 @@ int token_conn_connect(struct token_conn *conn)
     enum { VIA_TRIES = 3 }; /* a load balancer may lead to a member that has just failed */
     const char *only = only_address(conn->c);
     const uint32_t failed = conn->failures ? conn->member : 0;
-    struct part_member via = {.id = 0};
+    struct token_member via = {.id = 0};
     struct buf failures = {0};
     int err = QE_IO, status;
 
@@ -233,7 +233,7 @@ int64_t token_conn_pause_ns(const struct token_conn *conn)
 
 void token_conn_close(struct token_conn *conn)
 {
-    part_close(conn->caller);
+    token_caller_close(conn->caller);
     conn->caller = NULL;
-    part_line_forget(&conn->token);
+    access_token_forget(&conn->token);
 }

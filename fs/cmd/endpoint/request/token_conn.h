@@ -4,7 +4,7 @@
 #define QFS_FS_CMD_ENDPOINT_REQUEST_TOKEN_CONN_H
 
 #include "fs/cmd/base/client.h"
-#include "replica/lines.h"
+#include "replica/tokens.h"
 
 /* It stands in the place of the file's name if the token is c->access_token. */
 #define TOKEN_CONN_VARIABLE "$" CLIENT_TOKEN_VARIABLE
@@ -15,15 +15,15 @@ struct token_conn {
     const char *follows; /* that path in plain form; NULL: it is announced */
     int cancel_fd;       /* as in caller.h */
     int64_t most_ms; /* the longest wait for a member, and the longest pause; 0: the usual ones */
-    struct part_line token;
-    uint64_t file_sum;          /* of the file as it was read last */
-    uint64_t members_sum;       /* of the members that it names */
-    bool is_pipe;               /* it can be read only once */
-    struct part_caller *caller; /* NULL: there is no connection */
-    uint32_t member;            /* that it leads to */
-    uint32_t preferred;         /* the member to ask before the others; 0: none */
-    unsigned failures;          /* in a row */
-    int err;                    /* of the last one */
+    struct access_token token;
+    uint64_t file_sum;           /* of the file as it was read last */
+    uint64_t members_sum;        /* of the members that it names */
+    bool is_pipe;                /* it can be read only once */
+    struct token_caller *caller; /* NULL: there is no connection */
+    uint32_t member;             /* that it leads to */
+    uint32_t preferred;          /* the member to ask before the others; 0: none */
+    unsigned failures;           /* in a row */
+    int err;                     /* of the last one */
 };
 
 /* Reads the file. Members that were learnt since stay, unless it names other members than before.
@@ -39,7 +39,7 @@ int token_conn_fail(struct token_conn *conn, int err, struct buf *why);
 /* Makes the paths of --line and of the certificates absolute. */
 void token_conn_anchor_files(struct client *c);
 bool token_conn_is_refused(
-    const struct token_conn *conn); /* by the last failure: the line, or its path */
+    const struct token_conn *conn); /* by the last failure: the token, or its path */
 int64_t token_conn_pause_ns(const struct token_conn *conn); /* before the next try */
 void token_conn_close(struct token_conn *conn);
 

@@ -1,0 +1,198 @@
+/* Collects a Request, and sends its reply. A worker gets only whole requests, and leaves a whole
+ * reply, so a slow client holds none. */
+#include <stdlib.h>
+#include <unistd.h>
+#include <utlist.h>
+
+#include "replica/tokens/server.h"
+#include "store/base/clock.h"
+#include "store/base/units.h"
+
+enum { MEMBER_BYTES_MAX = 256 << 20, TOKEN_REPLIES_MAX = 64 << 20 };
+
+static const int64_t SILENT_NS = 60 * SECOND;
+static const int64_t TELL_NS = 2 * SECOND;
+
+static void drop_text(struct token_server *ts, struct job *job)
+{
+    ts->uploads -= job->reserved;
+    job->token->uploads -= job->reserved;
+    job->reserved = 0;
+    buf_fini(&job->request.text);
+}
+
+static void job_free(struct token_server *ts, struct job *job)
+{
+    struct replica_token_request *req = &job->request;
+
+    if (job->stage == JOB_WAITS)
+        DL_DELETE(ts->waiting, job);
+    if (job->visitor)
+        job->visitor->job = NULL;
+    if (req->file_bytes) {
+        close(req->file);
+        replica_passing(ts->r, -req->file_bytes);
+    }
+    drop_text(ts, job);
+    ts->replies -= req->reply.len;
+    job->token->replies -= req->reply.len;
+    active_token_release(ts, job->token);
+    buf_fini(&req->reply);
+    free(job);
+}
+
+void job_abandon(struct token_server *ts, struct visitor *v)
+{
+    if (v->job && v->job->stage == JOB_RUNS) {
+        v->job->request.is_cancelled = true;
+        v->job->visitor = NULL;
+        v->job = NULL;
+    } else if (v->job) {
+        job_free(ts, v->job);
+    }
+}
+
+/* ---- The reply ---- */
+
+static bool read_piece(const struct job *job, struct buf *out)
+{
+    const struct replica_token_request *req = &job->request;
+    const int64_t in_file = job->sent - (int64_t)req->reply.len;
+    const int64_t left = in_file < 0 ? -in_file : req->file_bytes - in_file;
+    const size_t len = left < TOKEN_PIECES_BYTES ? (size_t)left : TOKEN_PIECES_BYTES;
+
+    if (in_file < 0)
+        return !buf_append(out, req->reply.data + job->sent, len);
+    return req->reply.len && !buf_resize(out, len) &&
+           pread(req->file, out->data, len, in_file) == (ssize_t)len;
+}
+
+void job_send_more(struct token_server *ts, struct visitor *v)
+{
+    struct job *job = v->job;
+    Qfp__Reply reply = QFP__REPLY__INIT;
+    struct buf piece = {0};
+
+    if (!job || job->stage != JOB_REPLIES || v->unsent)
+        return;
+    if (read_piece(job, &piece)) {
+        job->sent += (int64_t)piece.len;
+        reply.piece = (ProtobufCBinaryData){piece.len, piece.data};
+        reply.has_more = job->sent < (int64_t)job->request.reply.len + job->request.file_bytes;
+        if (!reply.has_more)
+            job_free(ts, job);
+        visitor_send(ts, v, ANSWER(REPLY, reply, &reply));
+    } else {
+        visitor_end(ts, v);
+    }
+    buf_fini(&piece);
+}
+
+static void answered(struct token_server_request *done)
+{
+    struct job *job = (struct job *)done;
+    struct token_server *ts = done->token_server;
+
+    ts->workers.n_busy--;
+    job->token->has_worker = false;
+    job->stage = JOB_REPLIES;
+    drop_text(ts, job);
+    ts->replies += job->request.reply.len;
+    job->token->replies += job->request.reply.len;
+    if (job->visitor)
+        job_send_more(ts, job->visitor);
+    else
+        job_free(ts, job);
+}
+
+/* ---- Waiting for a worker ---- */
+
+/* A token gets one worker, and none while its clients are slow to take their replies. */
+void jobs_dispatch(struct token_server *ts)
+{
+    for (struct job *job = ts->waiting, *next; job && ts->replies < MEMBER_BYTES_MAX; job = next) {
+        next = job->next;
+        if (job->token->has_worker || job->token->replies > TOKEN_REPLIES_MAX)
+            continue;
+        if (!pool_have_room(ts))
+            return;
+        DL_DELETE(ts->waiting, job);
+        job->stage = JOB_RUNS;
+        job->token->has_worker = true;
+        ts->workers.n_busy++;
+        (void)token_server_expect(ts, &job->done, answered);
+        pool_run(ts, job);
+    }
+}
+
+void job_tick(struct token_server *ts, struct visitor *v, int64_t now_ns)
+{
+    struct job *job = v->job;
+    Qfp__Same same = QFP__SAME__INIT;
+
+    if (job->stage == JOB_UPLOADS || job->stage == JOB_REPLIES) {
+        if (now_ns - v->heard_ns > SILENT_NS && now_ns - job->told_ns > SILENT_NS)
+            visitor_end(ts, v);
+    } else if (now_ns - job->told_ns > TELL_NS && !v->unsent) {
+        job->told_ns = now_ns;
+        visitor_send(ts, v, ANSWER(SAME, same, &same));
+    }
+}
+
+/* ---- The upload ---- */
+
+/* Only a change, or a question about much history, needs more than one message. */
+static void begin(struct token_server *ts, struct visitor *v, uint64_t size)
+{
+    const size_t reserved = size > TOKEN_UPLOAD_PIECE ? size : 0;
+    struct active_token *t = v->token;
+    Qfp__Reply busy = QFP__REPLY__INIT;
+    Qfp__Done done = QFP__DONE__INIT;
+
+    busy.is_busy = true;
+    if (reserved && !token_concerns(&t->rules, TOKEN_HISTORY, "")) {
+        visitor_refuse(ts, v, QFP__REFUSAL__CAUSE__OUTSIDE, "");
+    } else if (size > TOKEN_REQUEST_MAX) {
+        visitor_refuse(ts, v, QFP__REFUSAL__CAUSE__OTHER, "a request may have 80M");
+    } else if (t->uploads + reserved > TOKEN_REQUEST_MAX ||
+               ts->uploads + reserved > MEMBER_BYTES_MAX) {
+        visitor_send(ts, v, ANSWER(REPLY, reply, &busy));
+    } else if (size && (v->job = calloc(1, sizeof *v->job))) {
+        *v->job =
+            (struct job){.request = {.replica = ts->r, .token = t->name, .token_rev = t->mod_rev},
+                         .visitor = v,
+                         .token = t,
+                         .size = size,
+                         .reserved = reserved};
+        t->n_visitors++;
+        t->uploads += reserved;
+        ts->uploads += reserved;
+        if (reserved)
+            visitor_send(ts, v, ANSWER(DONE, done, &done));
+    } else {
+        visitor_end(ts, v);
+    }
+}
+
+void job_take(struct token_server *ts, struct visitor *v, const Qfp__Request *m)
+{
+    struct job *job;
+    struct buf *text;
+
+    if (!v->job)
+        begin(ts, v, m->size);
+    job = v->job;
+    if (!job)
+        return;
+    text = &job->request.text;
+    if (job->stage != JOB_UPLOADS || m->piece.len > job->size - text->len ||
+        buf_reserve(text, job->size + 1 - text->len) ||
+        buf_append(text, m->piece.data, m->piece.len)) {
+        visitor_end(ts, v);
+    } else if (text->len == job->size) {
+        text->data[text->len] = 0;
+        job->stage = JOB_WAITS;
+        job->told_ns = clock_boottime_ns();
+        DL_APPEND(ts->waiting, job);
+    }
+}

@@ -1,0 +1,69 @@
+#include "replica/tokens/listing.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "store/base/buf.h"
+
+int listing_order(const char *a, const char *b)
+{
+    const unsigned char *x = (const unsigned char *)a, *y = (const unsigned char *)b;
+
+    while (*x && *x == *y)
+        x++, y++;
+    return (*x == '/' ? 1 : *x * 2) - (*y == '/' ? 1 : *y * 2);
+}
+
+bool path_entries_differ(const struct path_entry *a, const struct path_entry *b)
+{
+    return a->mode != b->mode || a->uid != b->uid || a->gid != b->gid || a->size != b->size ||
+           a->hash != b->hash;
+}
+
+void path_entry_fini(struct path_entry *e)
+{
+    free(e->path);
+    free(e->content);
+    e->path = NULL;
+    e->content = NULL;
+}
+
+uint64_t listing_hash(const void *content, size_t len)
+{
+    return XXH3_64bits(len ? content : "", len);
+}
+
+static int by_path(const void *path, const void *e)
+{
+    return listing_order(path, ((const struct path_entry *)e)->path);
+}
+
+struct path_entry *path_listing_find(const struct path_listing *l, const char *path)
+{
+    return l->n ? bsearch(path, l->list, l->n, sizeof *l->list, by_path) : NULL;
+}
+
+struct path_entry *path_listing_add(struct path_listing *l, const struct path_entry *e)
+{
+    struct path_entry copy = *e;
+
+    copy.path = strdup(e->path);
+    copy.content = e->content ? malloc(e->size + 1) : NULL;
+    if (!copy.path || (e->content && !copy.content) || ARRAY_RESERVE(l->list, l->cap, l->n + 1)) {
+        path_entry_fini(&copy);
+        return NULL;
+    }
+    if (e->content)
+        memcpy(copy.content, e->content, e->size);
+    l->list[l->n] = copy;
+    return &l->list[l->n++];
+}
+
+void path_listing_fini(struct path_listing *l)
+{
+    for (size_t i = 0; i < l->n; i++)
+        path_entry_fini(&l->list[i]);
+    free(l->list);
+    *l = (struct path_listing){0};
+}

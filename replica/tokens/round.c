@@ -1,0 +1,222 @@
+/* A round brings all active tokens and views to the newest revision of the store, in this order.
+ * Only then are visitors answered. So nothing of a revision is sent by a rule that this revision
+ * has ended.
+ */
+#include "replica/member.h"
+#include "replica/tokens/server.h"
+#include "store/base/clock.h"
+#include "store/base/units.h"
+
+enum { EVENTS_AT_ONCE = 4096, EVENTS_MAX = 200000 }; /* with more in a round, all views are woken */
+
+static const int64_t WELCOMES_NS = SECOND / 2; /* of one round; each may walk a new view */
+static const int64_t BARRIER_NS = 2 * SECOND;
+static const int64_t STRANGER_NS = 30 * SECOND; /* for the handshake and the hello */
+static const int64_t SILENT_NS = 3600 * SECOND; /* a follower says nothing during its check */
+
+/* ---- Barriers ---- */
+
+static void end_all(struct token_server *ts, const char *cause, int err)
+{
+    if (ts->n_visitors)
+        token_server_complain(ts, "the connections of %zu access tokens are closed, since %s: %s",
+                              ts->n_visitors, cause, qfs_strerror(err));
+    for (struct visitor *v = ts->visitors; v; v = v->next)
+        visitor_end(ts, v);
+}
+
+/* A member that is cut off would keep its followers on an old state, so they are sent away. */
+static void barrier_done(struct token_server_request *req)
+{
+    struct token_server *ts = req->token_server;
+
+    ts->barriers_passed = ts->barriers_begun;
+    ts->wants_round = ts->n_strangers > 0;
+    if (req->err)
+        end_all(ts, "this member cannot learn the newest state", req->err);
+}
+
+static void begin_barrier(struct token_server *ts, int64_t now_ns)
+{
+    if (ts->barriers_passed < ts->barriers_begun ||
+        (!ts->wants_barrier && now_ns - ts->barrier_ns < BARRIER_NS))
+        return;
+    ts->wants_barrier = false;
+    ts->barrier_ns = now_ns;
+    ts->barriers_begun++;
+    if (replica_fresh(ts->r))
+        ts->barriers_passed++;
+    else
+        replica_barrier(ts->r, token_server_expect(ts, &ts->barrier, barrier_done));
+}
+
+/* The raft loop and the store thread answer a barrier, and both can hang on the disk. */
+static bool is_barrier_overdue(const struct token_server *ts, int64_t now_ns)
+{
+    const int timeout_ms = ts->r->opt.timeout_ms;
+
+    return ts->barriers_passed < ts->barriers_begun && timeout_ms > 0 &&
+           now_ns - ts->barrier_ns > timeout_ms * MS + SECOND;
+}
+
+static void end_waiting_followers(struct token_server *ts)
+{
+    for (struct visitor *v = ts->visitors; v; v = v->next) {
+        if (v->stage != VISITOR_SERVED || !v->ask_until_ns)
+            continue;
+        visitor_refuse(ts, v, QFP__REFUSAL__CAUSE__OTHER, "it cannot learn the newest state");
+        v->ask_until_ns = 0;
+    }
+}
+
+/* ---- Coming to the newest revision ---- */
+
+struct reading {
+    struct token_server *ts;
+    int64_t rev;  /* of the last event */
+    bool hurries; /* that revision was published with --now */
+    size_t n;
+};
+
+static bool note_event(void *data, const struct store_event *e)
+{
+    struct reading *r = data;
+
+    if (e->rev != r->rev)
+        r->hurries = e->cause.len && view_is_hurried(r->ts->views.reader, e->rev);
+    r->rev = e->rev;
+    views_wake(&r->ts->views, e, r->hurries);
+    active_tokens_doubt(r->ts, e);
+    return ++r->n % EVENTS_AT_ONCE != 0;
+}
+
+/* Events behind `rev` are read again in the next round. */
+static void read_events(struct token_server *ts, int64_t rev)
+{
+    struct reading r = {.ts = ts, .rev = ts->rev};
+    int err = 0;
+
+    for (size_t before = SIZE_MAX; !err && r.rev < rev && r.n != before;) {
+        before = r.n;
+        err = r.n > EVENTS_MAX ? QE_2BIG : store_events(ts->views.reader, r.rev, note_event, &r);
+    }
+    if (!err)
+        return;
+    views_wake(&ts->views, NULL, false);
+    active_tokens_doubt(ts, NULL);
+}
+
+static int walk_views(struct token_server *ts, int64_t rev)
+{
+    int err = 0;
+
+    for (struct view *v = ts->views.all; !err && v; v = v->hh.next) {
+        bool differs = false;
+
+        err = v->is_woken && !v->err ? view_walk(&ts->views, v, rev, &differs) : 0;
+        if (!differs)
+            continue;
+        pthread_mutex_lock(&ts->lock);
+        v->changed_rev = rev;
+        pthread_mutex_unlock(&ts->lock);
+    }
+    return err;
+}
+
+static int advance(struct token_server *ts)
+{
+    struct store_glance g;
+    int err = ts->views.reader ? 0 : store_reader_open(ts->r->store, &ts->views.reader);
+
+    store_glance(ts->r->store, &g);
+    if (!err && (ts->views.all || ts->tokens) && g.rev > ts->rev)
+        read_events(ts, g.rev);
+    if (!err)
+        err = active_tokens_check(ts, g.rev);
+    for (struct visitor *v = ts->visitors; v; v = v->next)
+        if (v->token && (v->token->is_void || active_token_has_expired(ts, v->secret->until_s)))
+            visitor_end(ts, v);
+    if (!err)
+        err = walk_views(ts, g.rev);
+    if (err)
+        return err;
+    pthread_mutex_lock(&ts->lock);
+    ts->rev = g.rev;
+    pthread_mutex_unlock(&ts->lock);
+    return 0;
+}
+
+/* ---- Answering ---- */
+
+static int error_of_views(const struct visitor *v)
+{
+    for (size_t i = 0; i < v->n_views; i++)
+        if (v->views[i]->err)
+            return v->views[i]->err;
+    return 0;
+}
+
+static int64_t timed_welcome(struct token_server *ts, struct visitor *v)
+{
+    const int64_t began_ns = clock_boottime_ns();
+
+    active_token_welcome(ts, v);
+    return clock_boottime_ns() - began_ns;
+}
+
+/* A follower learns of the members when it connects. So those that know older ones have to connect
+ * anew, a few at a time, while they only wait. */
+static void renew_members(struct token_server *ts)
+{
+    enum { AT_ONCE = 20 };
+    struct buf members = {0};
+    const int err = replica_members_line(ts->r, &members);
+    const uint64_t sum = err ? 0 : listing_hash(members.data, members.len);
+    size_t n = 0;
+
+    for (struct visitor *v = ts->visitors; !err && v && n < AT_ONCE; v = v->next) {
+        if (v->stage != VISITOR_SERVED || !v->ask_until_ns || v->members_sum == sum)
+            continue;
+        visitor_refuse(ts, v, QFP__REFUSAL__CAUSE__OTHER,
+                       "the members have changed, so this follower connects again");
+        v->ask_until_ns = 0;
+        n++;
+    }
+    buf_fini(&members);
+}
+
+void token_server_round(struct token_server *ts)
+{
+    const int64_t now_ns = clock_boottime_ns();
+    int64_t welcomes_ns = 0;
+    uint64_t passed;
+    int err;
+
+    ts->wants_round = false;
+    if (ts->n_visitors == 0)
+        return;
+    views_forget(&ts->views, now_ns);
+    if (is_barrier_overdue(ts, now_ns)) { /* the other visitors hear nothing, and time out */
+        end_waiting_followers(ts);
+        return;
+    }
+    begin_barrier(ts, now_ns);
+    passed = ts->barriers_passed;
+    err = advance(ts);
+    ts->is_whole = !err;
+    if (err && err != QE_STALE) /* after a compaction the next round does it */
+        end_all(ts, "the database cannot be read", err);
+    for (struct visitor *v = ts->visitors; v; v = v->next) {
+        if (now_ns - v->heard_ns > (v->stage == VISITOR_SERVED ? SILENT_NS : STRANGER_NS))
+            visitor_end(ts, v);
+        else if (v->stage == VISITOR_SERVED && error_of_views(v))
+            active_token_refuse(ts, v, error_of_views(v));
+        else if (v->stage == VISITOR_WAITS && v->hello && v->barrier <= passed && ts->is_whole)
+            welcomes_ns += welcomes_ns < WELCOMES_NS ? timed_welcome(ts, v) : 0;
+        else if (v->job)
+            job_tick(ts, v, now_ns);
+        else if (v->stage == VISITOR_SERVED)
+            answer_ask(ts, v, now_ns);
+    }
+    renew_members(ts);
+}

@@ -1,0 +1,10 @@
+# Machines that get only their part of the tree.
+if(TARGET quorumfs)
+    foreach(name paths worlds faults watchers ways quiet outages saves tokens requests followers plain lives)
+        qfs_bats_test(tokens/${name} ${CMAKE_CURRENT_SOURCE_DIR}/${name}.bats cluster 1800)
+    endforeach()
+    foreach(name reports installs modes)
+        qfs_bats_test(tokens/${name} ${CMAKE_CURRENT_SOURCE_DIR}/${name}.bats cluster 600)
+    endforeach()
+    qfs_basic_tests(tokens/tokens)
+endif()

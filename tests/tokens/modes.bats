@@ -1,0 +1,101 @@
+#!/usr/bin/env bats
+# A delivery changes permissions only as the user has asked, or else warns.
+# shellcheck disable=SC2016,SC2153,SC2154
+load ../lib/harness
+load ../lib/cluster
+load ../lib/commands
+load ../lib/readers
+load tokens
+
+setup_file() { cluster_file 1; }
+teardown_file() { cluster_file_end; }
+setup() { enter_token_test && tree=$M1/$T/nginx && mkdir etc && install -m 640 -g 33 /dev/null etc/conf; }
+teardown() { leave_token_test; }
+
+once() { quorumfs follow --once --state state "$tree" "$@"; }
+
+@test "--dir-mode opens the follower's directories, and without it a closed one draws a warning" {
+    local way
+    mkdir -m 700 "$tree/keys"
+    chmod 751 etc
+    for way in 'etc --plain' live; do
+        eval "once $way --mode 644" 2>&1 | grep 'keys" has the mode 700.*--dir-mode'
+        same 'the default' "$(stat -Lc %a "${way% *}/keys")" 700
+        same 'said without a change' "$(eval "once $way --mode 644" 2>&1)" ''
+        same warnings "$(eval "once $way --mode 644 --dir-mode 755" 2>&1 >/dev/null)" ''
+    done
+    same modes "$(stat -Lc %a etc etc/keys live/keys | xargs)" '751 755 755'
+    ends_with 2 'bad value "644" for --dir-mode' once live --dir-mode 644
+    ends_with 2 '--preserve needs --plain' once live --preserve
+    once etc --p --d 0 # older abbreviations keep their meaning
+}
+
+@test "rollout and --wait show a closed directory, and still succeed" {
+    invite --only "$T/nginx"
+    start_stranger follow "$T/nginx" live --plain --state state --mode 644 --line line
+    rollout_says '1 runs it'
+    mkdir src
+    mkdir -m 700 src/keys
+    quorumfs publish src "$tree" --wait 2>said
+    quorumfs rollout "$tree" >>said
+    same warnings "$(grep -c 'keys" has the mode 700' said)" 2
+    chmod 755 src/keys
+    quorumfs publish src "$tree" --wait
+    same lines "$(quorumfs rollout "$tree" | wc -l)" 1
+}
+
+@test "--preserve keeps owner, mode and ACL, also if a removal is undone" {
+    # user::rw- user:1:r-- group::--- mask::r-- other::---
+    local acl=0x0200000001000600ffffffff020004000100000004000000ffffffff10000400ffffffff20000000ffffffff
+    echo 1 | tee etc/conf >"$tree/new"
+    chown 7 etc/conf
+    setfattr -n system.posix_acl_access -v $acl etc/conf || skip "this file system has no ACLs"
+    printf '%s\n' PLAIN=yes PRESERVE=yes FILE_MODE=604 >unit.conf
+    once etc --file unit.conf
+    echo 2 >"$tree/conf"
+    once etc --file unit.conf
+    mv "$tree"/{conf,moved}
+    fails_with 'the reload failed' once etc --file unit.conf --reload 'test -e conf'
+    same files "$(cat etc/conf) $(stat -c '%u:%g %a' etc/{conf,new} | xargs)" '2 7:33 640 0:0 604'
+    getfattr -e hex -n system.posix_acl_access etc/conf | grep "=$acl"
+    absent state/*/removed
+}
+
+@test "--preserve gives a deleted file the permissions of its original, or warns" {
+    echo 1 >"$tree/new"
+    once etc --plain --preserve
+    rm etc/{conf,new}
+    once etc --plain --preserve 2>said
+    same file "$(cat etc/conf) $(stat -c '%g %a' etc/conf)" '1 33 640'
+    grep 'new" was deleted, so its permissions cannot be preserved' said
+}
+
+@test "a replaced file keeps its SELinux label, and so does an original that comes back" {
+    setfattr -n security.selinux -v system_u:object_r:net_conf_t:s0 etc/conf || skip "there are no labels here"
+    once etc --plain
+    getfattr -n security.selinux etc/conf | grep net_conf_t
+    mv "$tree"/{conf,moved}
+    once etc --plain
+    getfattr -n security.selinux etc/conf | grep net_conf_t
+}
+
+@test "follow and publish warn when more users can read a file" {
+    local way
+    once etc --plain 2>&1 | grep 'more users can read .*conf": its mode goes from 640 to 644.*--preserve'
+    quorumfs token create "$T" --publish "$T" -o token --mount "$M1"
+    mkdir src
+    install -m 644 /dev/null src/conf
+    for way in "$tree" "$tree --owner keep" "$T/nginx --token-file token"; do
+        chmod 600 "$tree/conf"
+        same 'said of a narrower mode' "$(once live 2>&1 >/dev/null)" ''
+        eval "quorumfs publish src $way" 2>&1 | grep 'more users can read .* from 600 to 644'
+        once live 2>&1 | grep 'more users can read'
+    done
+}
+
+@test "a mistyped variable draws a warning, and one that a command uses is only passed on" {
+    printf '%s\n' FILEMODE=600 FILE_MOD=600 FILE_OWNR=nobody DIRMODE=700 PLAIN=yes PRESERVE=logs \
+        "RELOAD='test \$PRESERVE = logs'" >unit.conf
+    once etc --file unit.conf 2>said
+    same meant "$(grep -oP 'is not known: write \K.*' said | xargs)" 'FILE_MODE FILE_MODE FILE_OWNER DIR_MODE'
+}

@@ -1,0 +1,76 @@
+#!/usr/bin/env bats
+# Commands that keep running while members stop and start.
+# shellcheck disable=SC2016,SC2153,SC2154
+load ../lib/harness
+load ../lib/cluster
+load ../lib/commands
+load ../lib/linger
+load tokens
+
+setup_file() { cluster_file 3 && allow_log 'parts: |control: '; }
+teardown_file() { cluster_file_end; }
+setup() { enter_token_test; }
+teardown() { touch "$S/end" && leave_token_test; }
+
+# start NAME ARGUMENT...: the output goes to the file NAME, and the process to pid[NAME].
+declare -gA pid
+start() {
+    "$QUORUMFS" "${@:2}" &>"$1" 3>&- </dev/null &
+    pid[$1]=$! jobs+=("$!")
+}
+
+exits_with() {
+    local status=0
+    wait_until 120 has_ended "${pid[$1]}"
+    wait "${pid[$1]}" || status=$?
+    same "status after '$(<"$S/$1")'" "$status" "$2"
+}
+
+@test "watch says when the majority is gone, or ends then" {
+    local name
+    on 1 restart HUP --timeout 5s
+    wait_all_serve
+    quorumfs token create "$T" --read "$T" -o token --mount "$M2"
+    start patient watch "$M1/$T"
+    start strict watch "$M1/$T" --require-majority
+    start reading watch "$T" --require-majority --token-file token
+    for name in patient strict reading; do wait_until 60 eval "date +%N >'$M2/$T/k' && grep put $name"; done
+    on 2 away KILL
+    on 3 away KILL
+    wait_until 120 grep 'waiting for the cluster' patient
+    exits_with strict 6
+    exits_with reading 6
+    on 2 back
+    on 3 back
+    on 1 restart HUP
+    wait_until 120 write_on 2 "$T/later" 1
+    wait_until 60 grep "put $T/later" patient
+    grep 'answers again' patient
+}
+
+is_queued() { quorumfs status "$M2" --locks | grep "pid ${pid[$1]},"; }
+
+@test "a waiter of lock outlives restarts of its daemon" {
+    local how
+    start holder lock --mount "$M2" "$T" -- sh -c 'touch begun; until [ -e end ]; do sleep 0.1; done'
+    wait_until 60 test -e begun
+    for how in HUP KILL unmounted; do
+        start $how lock --mount "$M1" "$T" -- test -e end
+        wait_until 60 is_queued $how
+        if [ $how = unmounted ]; then member_end 1 && members_start 1; else on 1 restart $how; fi
+    done
+    touch "$S/end"
+    for how in HUP KILL unmounted; do exits_with $how 0; done
+}
+
+@test "after a lost lock, a script's server ends and its trap has time to clean up" {
+    cat >failover <<'END'
+trap '(sh -c "sleep 1.5; touch cleaned" &)' TERM # it outlasts the default, as an orphan
+sh -c 'touch begun; exec sleep 600'
+END
+    start holder lock --mount "$M1" "$T" --grace 10m -- bash failover
+    wait_until 60 test -e begun
+    on 1 restart HUP
+    exits_with holder 1
+    test -e cleaned
+}

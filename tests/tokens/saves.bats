@@ -1,0 +1,119 @@
+#!/usr/bin/env bats
+# `rollback` without REV after real programs have saved files on a mount.
+# shellcheck disable=SC2016,SC2153,SC2154
+load ../lib/harness
+load ../lib/cluster
+load ../lib/commands
+load tokens
+
+setup_file() { cluster_file 1 && allow_log 'parts: |control: '; }
+teardown_file() { cluster_file_end; }
+teardown() { leave_token_test; }
+setup() {
+    enter_token_test
+    D=$M1/$T/conf
+    mkdir good bad
+    echo good | tee good/site good/other >good/old
+    echo 'very bad' | tee bad/site >bad/other
+    quorumfs token create "$T" --publish "$T" -o token --mount "$M1" 2>/dev/null
+    quorumfs publish good "$D"
+}
+
+edit() { within 60 vim -u NONE -i NONE -N -e --cmd 'set backupskip= updatecount=200' "$@" -c q "$D/site" </dev/null >/dev/null; }
+
+# is_undone COMMAND...: by a rollback of the directory on the mount and with a token, and by one of the file.
+is_undone() {
+    "$@"
+    grep bad "$D/site"
+    quorumfs log "$D" -n 20
+    quorumfs rollback "$D" --now
+    diff -r good "$D"
+    ends_with 1 'has itself undone one' quorumfs rollback "$D" --now
+    "$@"
+    quorumfs rollback "$T/conf" --token-file token
+    diff -r good "$D"
+    "$@"
+    quorumfs rollback "$D/site"
+    same 'content and mode' "$(<"$D/site") $(stat -c %a "$D/site")" "good $(stat -c %a good/site)"
+}
+
+@test "a save of vim is undone" { is_undone edit -c s/good/bad/ -c w; }
+@test "a save of vim in place is undone" { is_undone edit -c 'set backupcopy=yes' -c s/good/bad/ -c w; }
+@test "a run of sed -i is undone" { is_undone sed -i.bak s/good/bad/ "$D/site" "$D/other"; }
+@test "a run of install is undone" { is_undone install -m 640 bad/site "$D/site"; }
+
+@test "no empty file is left of a run of mv, cp, tar or git" {
+    git init -q bad
+    git -C bad add site
+    for save in 'cp bad/site moved; mv moved "$D/site"' 'cp bad/site "$D/new"' \
+        'tar -cC bad site other | tar -xC "$D"' 'git -C bad --work-tree "$D" checkout site'; do
+        eval "$save"
+        quorumfs rollback "$D"
+        diff -r good "$D"
+    done
+}
+
+@test "the undo file of vim and the files of Emacs are not taken for the last change" {
+    edit --cmd 'set undofile' -c s/good/bad/ -c w
+    ln -s user@host.1 "$D/.#site"
+    echo unsaved >"$D/#site#"
+    rm "$D/.#site" "$D/#site#"
+    quorumfs rollback "$D"
+    same differences "$(diff -r good "$D")" "Only in $D: .site.un~"
+}
+
+@test "a run of rsync is undone, and two runs are not taken for one" {
+    touch -d yesterday bad
+    is_undone rsync -a --delete bad/ "$D/"
+    quorumfs publish good "$D"
+    rsync -r --delete --ignore-existing bad/ "$D/"
+    rsync -r bad/ "$D/"
+    ends_with 1 "(before delete \"$T/conf/old\" by rsync)" quorumfs rollback "$D"
+}
+
+@test "an ordinary user's save is undone" {
+    chown -R 1234:1234 "$D"
+    for save in "sed -i s/good/bad/" "install -m 644 bad/site"; do
+        # shellcheck disable=SC2086
+        setpriv --reuid 1234 --regid 1234 --clear-groups $save "$D/site"
+        as_user log "$D" -n 8
+        as_user rollback "$D"
+        diff -r good "$D"
+    done
+}
+
+@test "two writes, saves or runs stay two changes, and a look with vim is none" {
+    echo 1 >"$D/site" && echo 2 >"$D/site"
+    edit
+    quorumfs rollback "$D"
+    same 'after two writes' "$(<"$D/site")" 1
+    edit -c s/1/3/ -c w -c s/3/4/ -c w -c w
+    same diff "$(quorumfs diff "$D" --json | json '*(x["path"] for x in j["changes"])')" "$T/conf/site"
+    quorumfs rollback "$D"
+    same 'after two saves' "$(<"$D/site")" 3
+    bash -c 'echo 5 >"$0"; exec sed -i s/5/6/ "$0"' "$D/site"
+    quorumfs rollback "$D"
+    same 'after a write and sed' "$(<"$D/site")" 5
+    rsync -a good/ "$D/" && rsync -a bad/ "$D/"
+    quorumfs rollback "$D"
+    diff -r good "$D"
+}
+
+# save_around COMMAND...: it runs in the middle of a save.
+save_around() {
+    python3 -I -S -c 'import os, subprocess, sys
+with open(sys.argv[1] + ".new", "w") as f: f.write("bad")
+subprocess.check_call(sys.argv[2:])
+os.rename(f.name, sys.argv[1])' "$D/site" "$@" 3>&-
+}
+
+@test "a save that another change overlaps is not guessed at, unless that file has a lease" {
+    local before
+    save_around "$QUORUMFS" put "$D/alive" 1 --ttl 1h
+    quorumfs rollback "$D"
+    same differences "$(diff -r good "$D")" "Only in $D: alive"
+    before=$(<"$M1/.quorum/revision")
+    save_around "$QUORUMFS" put "$D/other" wanted
+    ends_with 1 "go back to: $before (before put \"$T/conf/site.new\"" quorumfs rollback "$D" --now
+    same contents "$(<"$D/site") $(<"$D/other")" 'bad wanted'
+}

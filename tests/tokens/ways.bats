@@ -1,0 +1,355 @@
+#!/usr/bin/env bats
+# The same commands on a mount, beside `serve`, and with a token. All three have to print the same.
+# The last two run as an unknown user without a mount or /dev/fuse.
+# shellcheck disable=SC2016,SC2030,SC2031,SC2153,SC2154
+load ../lib/harness
+load ../lib/cluster
+load ../lib/commands
+load ../lib/readers
+load tokens
+
+setup_file() { cluster_file 1 && allow_log 'parts: |control: '; }
+teardown_file() { cluster_file_end; }
+teardown() { leave_token_test; }
+setup() {
+    enter_token_test
+    rm -rf "$M1/app"
+    quorumfs token create "$T" --publish app --backup -o token --mount "$M1" 2>/dev/null
+    chown 54321 token
+    start_stranger serve data --etcd "http://127.0.0.1:$(free_port)"
+    wait_until 60 stranger ls --mount data
+}
+
+q() {
+    case $way in
+        mount) quorumfs "$1" --mount "$M1" "${@:2}" ;;
+        socket) stranger "$1" --mount "$S/data" "${@:2}" ;;
+        token) QUORUMFS_TOKEN_FILE=$S/token stranger "$@" ;;
+    esac
+}
+
+revision() { q ls --json | json 'j["revision"]'; }
+
+# A token may not list leases, so its member is asked.
+lease_count() { way=${way/token/mount} && q control leases | wc -l; }
+
+# start FILE ARGUMENT...: q in the background, with its output in FILE. $job is its process.
+start() {
+    : >"$1"
+    # shellcheck disable=SC2317
+    (within() { exec "${@:2}"; } && q "${@:2}") &>>"$1" 3>&- &
+    job=$! jobs+=("$!")
+}
+
+by_each_way() {
+    local way
+    for way in mount socket token; do
+        rm -rf "$M1/app" src && mkdir src && echo "$way:"
+        "$1" >"$way.raw"
+        sed -E 's/^(revision|to undo this)[ :].*/\1/; s/(revision"?[: ]+)[0-9]+/\1N/g' "$way.raw" >"$way.said"
+    done
+    diff mount.said socket.said
+    diff mount.said token.said
+}
+
+keys() {
+    local first
+    q put app/a/k one
+    first=$(q get app/a/k --json | json 'j["mod_revision"]')
+    ends_with 5 "revision $first" q put app/a/k two --if-revision 0
+    q put app/a/k one --if-revision "$first" --json # the same value is a new version too
+    ends_with 5 'nothing was changed' q rm app/a/k --if-revision "$first"
+    printf 'a\0\xff\r\n' | tee bytes | q put app/a/k
+    q get app/a/k | cmp - bytes
+    q get app/a/k --json
+    same 'old value' "$(q get app/a/k --at "$first")" one
+    (umask 077 && q put $'app/odd\n name' '' --if-revision 0)
+    same names "$(q ls app)" $'app/a/\n"app/odd\\n name"'
+    q ls -r app --json
+    ends_with 4 'there is no "app/b"' q get app/b
+    ends_with 1 'is a directory' q rm app/a
+    head -c 2M /dev/zero | ends_with 1 max-value q put app/a/k
+    q rm -r app/a --json
+    ends_with 4 'there is no' q rm app/a/k
+}
+
+@test "get, put, ls and rm" { by_each_way keys; }
+
+history() {
+    local first
+    mkdir src/d && echo 1 >src/d/f && echo 1 >src/same && echo 1 >src/kind && ln -s ../same src/d/link
+    setfattr -n user.a -v 1 src/d/f && chmod 705 src/d
+    q publish src app/conf -m first
+    first=$(revision)
+    echo 2 >src/d/f && rm src/kind src/d/link && mkdir src/kind && setfattr -n user.b -v 2 src/d/f
+    seq 60000 >src/large # more than one command of the log
+    q publish src app/conf -n
+    q publish src app/conf --owner 7:8 --json
+    rm src/large && echo 3 >src/new
+    q publish src app/conf --owner keep
+    same owners "$(q ls app/conf --json | json '*(e["uid"] for e in j["entries"])')" '7 7 0 7'
+    q diff "$first" app
+    q log app --since "$first" | sort
+    q rollback app/conf "$first"
+    same 'after the rollback' "$(q diff "$first" app/conf)" ''
+    q rollback app/conf
+    same 'after undoing that' "$(q get app/conf/d/f)" 2
+    q rollout app/conf
+}
+
+@test "publish, diff, log, rollback and rollout" { by_each_way history; }
+
+leases() {
+    local first
+    first=$(revision)
+    q put app/stays 1 --ttl 1h
+    q put app/stays 2
+    q put app/goes 1 --ttl 1h
+    q put app/goes 2 --ttl 3s
+    start watched watch app/goes --since "$first"
+    wait_until 60 grep -q delete watched
+    kill "$job"
+    same events "$(cut -d' ' -f2- watched | xargs)" 'put app/goes put app/goes delete app/goes'
+    same left "$(q ls app) $(lease_count)" 'app/stays 0'
+    q backup "$way.db" >/dev/null && quorumfs check "$way.db" >/dev/null
+}
+
+@test "put --ttl, watch and backup" { by_each_way leases; }
+
+removed_leases() {
+    local name
+    for name in k d/a d/b; do q put "app/$name" 1 --ttl 1h; done
+    q rm app/k
+    same 'leases after rm' "$(lease_count)" 2
+    q rm -r app/d
+    same 'leases after rm -r' "$(lease_count)" 0
+}
+
+@test "rm ends the leases of put --ttl" { by_each_way removed_leases; }
+
+links_and_errors() {
+    mkdir src/d && echo 1 >src/d/f && ln -s d src/link
+    q publish src app
+    ends_with 1 'symbolic link to "d"' q get app/link --at head
+    q rm app/link/ --json
+    q get app/d/f
+    ends_with 1 '"app/d/f" is not a directory' q put app/d/f/k 1
+    ends_with 1 'put writes only files' q put app/d 1
+    ends_with 1 'out of range' q get app/d/f --at 999999
+    ends_with 1 'is not in the tree' q log app/never
+    ends_with 2 'allowed are' q put app/k 1 -m "$(seq 999)"
+}
+
+@test "links and errors" { by_each_way links_and_errors; }
+
+increment() {
+    local seen status=5
+    q put "app/own$1" x >/dev/null || return
+    while ((status == 5)); do
+        read -ra seen < <(q get app/n --json | json 'j["value"], j["mod_revision"]')
+        q put app/n $((seen[0] + 1)) --if-revision "${seen[1]}" &>/dev/null && status=0 || status=$?
+    done
+    return "$status"
+}
+
+crowd() {
+    local i all=()
+    q put app/n 0
+    head -c 600K /dev/urandom >src/a && cp src/a src/b
+    for i in {1..4}; do # large transactions of a mount and of requests take turns
+        q publish src "app/large$i" >/dev/null &
+        all+=("$!")
+        quorumfs publish src "$M1/$T/$way$i" >/dev/null &
+        all+=("$!")
+    done
+    for i in "${all[@]}"; do wait "$i"; done # a mount takes 16 transactions of a user
+    all=()
+    for i in {1..20}; do
+        increment "$i" &
+        all+=("$!")
+    done
+    for i in "${all[@]}"; do wait "$i"; done
+    same 'count and names' "$(q get app/n) $(q ls app | wc -l)" '20 25'
+}
+
+@test "writers at the same time lose nothing" { by_each_way crowd; }
+
+dashes() {
+    local value
+    q put app/k good
+    for value in '-m 64 -p hunter2' -march=hunter2 '-h hunter2' -h --version -m --json=hunter2 $'-----BEGIN KEY-----\nhunter2'; do
+        ends_with 2 'write -- before it' q put app/k "$value" </dev/null
+    done
+    {
+        q put app/k "$value" || q put "$value" || q put app/k my "$value" || q put app/k my hunter2 || true
+    } </dev/null &>errors
+    same 'errors, and those with the value' "$(wc -l <errors) $(grep -c hunter2 errors)" '4 0'
+    same value "$(q get app/k)" good
+    q put app/k -- "$value"
+    same 'value behind --' "$(q get app/k)" "$value"
+    ends_with 0 revision q put app/k -mwhy 1
+    echo piped | q put app/k -mwhy 2>errors
+    grep 'taken from standard input' errors
+    same 'value beside a message' "$(q get app/k)" piped
+    q put app/new --message=x </dev/null 2>errors
+    grep 'taken for options' errors
+}
+
+@test "put neither loses nor shows a value that begins with a dash" { by_each_way dashes; }
+
+empty_input() {
+    local undo
+    ends_with 0 revision q put app/k </dev/null
+    q put app/k good
+    q put app/k </dev/null 2>errors
+    same value "$(q get app/k)" ''
+    read -ra undo < <(sed -n 's/.*has lost its value; to undo this: quorumfs //p' errors)
+    q "${undo[@]}"
+    same 'value after the advice' "$(q get app/k)" good
+    ends_with 0 revision q put app/k ''
+}
+
+@test "put says how to get back a value that an empty input has replaced" { by_each_way empty_input; }
+
+@test "put does not read the token and the value from one stream" {
+    quorumfs put app/k good --token-file /dev/stdin <token
+    ends_with 2 'standard input has the token' quorumfs put app/k --token-file /dev/stdin <token
+    ends_with 2 'standard input has the token' quorumfs put app/k --token-file /dev/fd/0 < <(cat token)
+    same value "$(<"$M1/app/k")" good
+}
+
+patterns() {
+    local pattern
+    echo 1 >src/private
+    for pattern in src/private ./src/private "$S/src/private"; do
+        q publish src app -n --exclude "$pattern" 2>errors
+        grep -c 'leaves nothing out.*did you mean "/private"' errors
+    done
+    mkdir src/src && echo 1 >src/src/private
+    q publish src app --exclude private --exclude src/private --exclude doc/absent --exclude .git 2>errors
+    same warnings "$(<errors)" ''
+}
+
+@test "publish warns of an --exclude that begins with the path of the source" { by_each_way patterns; }
+
+closed_pipe() {
+    local first
+    first=$(revision)
+    q put app/k 1
+    q watch app --since "$first" | grep -m1 -o 'put app/k'
+    [[ ${PIPESTATUS[0]} == @(1|141) ]] # 1 if SIGPIPE is ignored
+}
+
+@test "watch ends when its pipe is closed" { by_each_way closed_pipe; }
+
+@test "watch follows a switched link on a mount, and refuses it elsewhere" {
+    local way first app=$M1/app
+    mkdir -p "$app"/v{1,2,3} && ln -s v1 "$app/current"
+    first=$(<"$M1/.quorum/revision")
+    way=mount start live watch app/current/c --since "$first"
+    echo 1 | tee "$app"/v{1,2}/c
+    wait_until 60 grep v1/c live
+    ln -s "$app/v2" "$app/next" && mv -T "$app/next" "$app/current"
+    echo 2 | tee "$app"/v{1,2}/c
+    rm "$app/current"
+    wait_until 60 eval '[ "$(wc -l <live)" = 5 ]'
+    ln -s v3 "$app/current"
+    echo 3 | tee "$app"/v{1,2,3}/c
+    way=mount start replayed watch app/current/c --since "$first"
+    for file in live replayed; do
+        wait_until 60 grep v3/c $file
+        same $file "$(cut -d' ' -f2- $file | sed 's,app/,,g' | paste -sd,)" \
+            'put v1/c,delete current,rename next -> current,put v2/c,delete current,symlink current,put v3/c'
+    done
+    way=socket q publish "$(cp -a "$app" . && echo app)" app
+    for way in socket token; do ends_with 1 '"app/current" is a symbolic link' q watch app/current/c; done
+}
+
+# start_wait ARGUMENT...: returns when the command has looked. It says so only on a terminal.
+start_wait() {
+    local -A option=([mount]="--mount=$M1" [socket]=--mount=data [token]=--token-file=token)
+    : >waiting
+    python3 -I -S -c 'import os, sys
+master, terminal = os.openpty()
+os.set_inheritable(master, True)
+os.dup2(terminal, 1)
+os.execv(sys.argv[1], sys.argv[1:])' "$QUORUMFS" wait "$@" "${option[$way]}" 2>>waiting 3>&- &
+    job=$! jobs+=("$!")
+    wait_until 60 grep -q 'waiting for' waiting
+}
+
+waits() {
+    q wait app/d/k --absent
+    ends_with 75 'timed out' q wait app/d/k --timeout 100ms
+    start_wait app/d/k --timeout 2m
+    q put app/d/k ''
+    wait "$job"
+    q wait app/d/k --value '' --timeout 0
+    ends_with 75 'timed out' q wait app/d/k --absent --timeout 0
+    ends_with 1 '--value is for files' q wait app/d --value 1
+    ends_with 2 'exclude each other' q wait app/d/k --value 1 --absent
+    q put app/d/k 'ready!'
+    start_wait app/d/k --value ready --timeout 2m
+    kill -STOP "$job"
+    echo ready | q put app/d/k
+    q put app/d/k over
+    kill -CONT "$job"
+    wait "$job"
+    start_wait app/d/k --absent --timeout 2m
+    q rm -r app/d
+    wait "$job"
+}
+
+@test "wait ends when a path exists, has had a value for a moment, or is gone" { by_each_way waits; }
+
+@test "wait works with a token that may only read" {
+    quorumfs token update "$T" --read app --mount "$M1"
+    way=token start_wait app/k --value ready --timeout 2m
+    way=mount q put app/k ready
+    wait "$job"
+    ln -s k "$M1/app/link"
+    way=token ends_with 1 'is a symbolic link' q wait app/link --absent
+    way=token start_wait app/k --absent --timeout 2m
+    rm -r "$M1/app"
+    wait "$job"
+    way=token ends_with 1 'outside the paths' q wait other --absent
+}
+
+handlers() {
+    local first revs=() handler='echo "$QUORUMFS_REVISION $QUORUMFS_EVENT $QUORUMFS_PATH" >>"$0"; [ $QUORUMFS_EVENT = put ]'
+    q put app/k 0
+    first=$(revision)
+    revs+=("$(q put 'app/$(a b)' 1)" "$(q put app/k 2)" "$(q rm app/k)" "$(q put app/k 3)")
+    ends_with 1 "status 1 for \"app/k\" in ${revs[2]}" q watch app --since "$first" -- sh -c "$handler" "$way.ran"
+    same runs "$(sed 's/^/revision /' "$way.ran" | paste -sd,)" "${revs[0]} put app/\$(a b),${revs[1]} put app/k,${revs[2]} delete app/k"
+    ends_with 1 '"false" has failed' q watch --since "$first" -- app -- false
+    ends_with 2 'too many' q watch -- echo true
+    ends_with 127 'cannot run' q watch app -- nonesuch
+}
+
+@test "watch runs a command for each change, until that fails" { by_each_way handlers; }
+
+mode() { q get app/k --json | json 'j["mode"], j["value"]'; }
+
+modes() {
+    (umask 077 && q put app/k 1 --mode 640)
+    q put app/k 2
+    same 'a mode that stays' "$(mode)" '0640 2'
+    q put app/k 3 --mode 400
+    same 'a new mode' "$(mode)" '0400 3'
+    ends_with 2 'for --mode' q put app/k 4 --mode ''
+}
+
+@test "put --mode" { by_each_way modes; }
+
+@test "a token in a variable works, and reaches no child process" {
+    QUORUMFS_ACCESS_TOKEN=$(<token)$'\r\n'
+    export QUORUMFS_ACCESS_TOKEN
+    echo 1 | stranger put app/k
+    stranger follow app live --once --state state --reload "env >$S/reload.env"
+    same copy "$(<live/k)" 1
+    quorumfs lock --mount "$M1" "$T" -- sh -c 'env; cat /proc/$PPID/environ' >lock.env
+    same 'environments without it' "$(grep -L qfp1 reload.env lock.env | xargs)" 'reload.env lock.env'
+    QUORUMFS_ACCESS_TOKEN=hunter2 ends_with 2 '"$QUORUMFS_ACCESS_TOKEN" has no token' stranger get app/k
+    QUORUMFS_ACCESS_TOKEN=hunter2 stranger get app/k --token-file token
+}
