@@ -86,12 +86,32 @@ static const char *advice_for_noun(struct client *c, const char *noun)
     return advice;
 }
 
-/* Either may be NULL. */
-static const char *both(struct client *c, const char *first, const char *second)
+/* The command that an advice names, as in `quorumfs get PATH` or `did you mean "get"?`, or NULL. */
+static const struct command *named_command(struct client *c, const char *advice)
 {
-    if (!first || !second || !strcmp(first, second))
-        return first ? first : second;
-    return client_format(c, "%s. Or: %s", first, second);
+    for (const struct command *one = NULL; (one = commands_next(one));) {
+        const char *call = client_format(c, "quorumfs %s", one->name), *at = strstr(advice, call);
+
+        if ((at && !islower((unsigned char)at[strlen(call)])) ||
+            strstr(advice, client_format(c, "\"%s\"?", one->name)))
+            return one;
+    }
+    return NULL;
+}
+
+/* Ends an advice with its topic of the help: the command that it names, or else `topic`, or else
+ * the overview. Both may be NULL. */
+static const char *with_topic(struct client *c, const char *advice, const char *topic)
+{
+    const struct command *named;
+
+    if (!advice || strstr(advice, "quorumfs help"))
+        return advice;
+    named = named_command(c, advice);
+    topic = named ? named->name : topic;
+    return client_format(c, "%s%s quorumfs help%s%s", advice,
+                         advice[strlen(advice) - 1] == '?' ? " See" : "; see", topic ? " " : "",
+                         topic ? topic : "");
 }
 
 /* ---- Typing errors ---- */
@@ -199,7 +219,7 @@ static const char *same_option(struct client *c, const struct command *command, 
     return NULL;
 }
 
-const char *hints_for_option(struct client *c, const struct command *command, const char *option)
+static const char *guess_option(struct client *c, const struct command *command, const char *option)
 {
     struct guess g = {.typed = option + 2};
     const struct command_option *ours;
@@ -219,6 +239,11 @@ const char *hints_for_option(struct client *c, const struct command *command, co
     if (command->flags & COMMAND_SETTINGS)
         return did_you_mean(c, "--", guess_setting(&g));
     return g.best ? did_you_mean(c, "--", g.best) : advice_for_noun(c, option + 2);
+}
+
+const char *hints_for_option(struct client *c, const struct command *command, const char *option)
+{
+    return with_topic(c, guess_option(c, command, option), command->name);
 }
 
 /* ---- Commands ---- */
@@ -242,8 +267,9 @@ static int refuse_subcommand(struct client *c, const char *group, const char *wo
     if (!advice)
         advice = did_you_mean(c, client_format(c, "%s ", group), g.best);
     if (!advice)
-        advice = both(c, client_format(c, "its subcommands are %s", all), advice_for_noun(c, word));
-    return client_usage(c, "unknown command \"%s %s\": %s", group, word, advice);
+        advice = client_format(c, "its subcommands are %s", all);
+    return client_usage(c, "unknown command \"%s %s\": %s", group, word,
+                        with_topic(c, advice, group));
 }
 
 /* One of our commands counts more than an equally near name of another program's. */
@@ -282,8 +308,8 @@ static const char *advice_for_phrase(struct client *c, const char *noun, const c
     return advice_for_pair(c, noun, verb);
 }
 
-/* For two words in either order, as in `create token` and `lock-list`. Each may be the one that
- * tells the job, so each gets its answer. */
+/* For two words in either order, as in `create token` and `lock-list`. The first one tells the
+ * job, unless it is a general verb. */
 static const char *advice_for_words(struct client *c, const char *first, const char *second)
 {
     const char *advice = advice_for_phrase(c, first, second);
@@ -295,11 +321,9 @@ static const char *advice_for_words(struct client *c, const char *first, const c
     if (advice)
         return advice;
     advice = advice_for_noun(c, first);
-    if (advice && !is_listed(GENERAL_VERBS, first) && is_listed(GENERAL_VERBS "|ls|status", second))
-        return advice;
-    advice = advice_for_noun(c, second);
-    return advice && is_listed(GENERAL_VERBS, first) ? advice
-                                                     : both(c, advice_for_noun(c, first), advice);
+    if ((!advice || is_listed(GENERAL_VERBS, first)) && advice_for_noun(c, second))
+        return advice_for_noun(c, second);
+    return advice;
 }
 
 /* For a word that is no command. `next_word` may be NULL. */
@@ -315,8 +339,8 @@ static const char *advice_for_command(struct client *c, const char *word, const 
         advice =
             advice_for_words(c, client_format(c, "%.*s", (int)strcspn(word, "-"), word), dash + 1);
     if (!advice)
-        advice = both(c, advice_for_noun(c, next_word), hints_search(c, word));
-    return advice;
+        advice = hints_search(c, word);
+    return advice ? advice : advice_for_noun(c, next_word);
 }
 
 int hints_refuse_command(struct client *c, const char *word, const char *next_word)
@@ -330,14 +354,16 @@ int hints_refuse_command(struct client *c, const char *word, const char *next_wo
             advice_for_option(NULL, client_format(c, "%.*s", (int)strcspn(word, "="), word), true);
         return client_usage(
             c, "unknown option \"%.*s\": %s", (int)strcspn(word, "="), word,
-            advice ? advice : "options follow the command, and quorumfs help lists the commands");
+            advice ? with_topic(c, advice, NULL)
+                   : "options follow the command, and quorumfs help lists the commands");
     }
     if (commands_is_group(word))
         return refuse_subcommand(c, word, next_word);
     advice = advice_for_pair(c, word, next_word);
     if (advice)
-        return client_usage(c, "unknown command \"%s %s\": %s", word, next_word, advice);
-    advice = advice_for_command(c, word, next_word);
+        return client_usage(c, "unknown command \"%s %s\": %s", word, next_word,
+                            with_topic(c, advice, NULL));
+    advice = with_topic(c, advice_for_command(c, word, next_word), NULL);
     return client_usage(c, "unknown command \"%s\": %s", word,
                         advice ? advice : "quorumfs help lists the commands");
 }
@@ -369,7 +395,7 @@ static int refuse_before_program(struct client *c)
 
     return advice && !may_be_program(c, c->run[0])
                ? client_usage(c, "there is no program \"%s\" to run under the lock \"%s\"; %s",
-                              c->run[0], c->words[0], advice)
+                              c->run[0], c->words[0], with_topic(c, advice, c->name))
                : 0;
 }
 
@@ -385,7 +411,7 @@ int hints_refuse_words(struct client *c, const struct command *command)
 
         if (advice && !exists(word))
             return client_usage(c, "unknown command \"%s %s\": %s. If you mean a path, write ./%s",
-                                command->name, word, advice, word);
+                                command->name, word, with_topic(c, advice, command->name), word);
     }
     if (output && is_listed("json|yaml", output) && !exists(output))
         return client_usage(c, "-o takes a file, not a format: %sfor a file, write ./%s",
@@ -443,9 +469,9 @@ void hints_add_for_words(struct client *c, bool is_count_wrong)
     for (int i = 0; !advice && i < c->n_words; i++)
         advice = advice_for_form(c, c->name, c->words[i]);
     if (!advice && !strcmp(c->name, "config"))
-        advice = advice_for_config(c);
+        advice = with_topic(c, advice_for_config(c), "settings");
     if (!advice && is_count_wrong)
         advice = look_up(hints_of_commands, c->name);
     if (advice)
-        buf_printf(c->why, "; %s", advice);
+        buf_printf(c->why, "; %s", with_topic(c, advice, c->name));
 }

@@ -3,8 +3,8 @@
 #include <ctype.h>
 #include <string.h>
 
-enum { WORD_MIN_LEN = 4, FOUND_MAX = 3 };
-enum place { IN_SUMMARY, IN_OPTIONS, IN_TEXT, NOWHERE }; /* the most telling one first */
+enum { WORD_MIN_LEN = 4 };
+enum place { IN_SUMMARY, IN_TEXT, IN_OPTIONS, IN_EXAMPLE, NOWHERE }; /* most telling first */
 
 const char *hints_describe(struct client *c, const struct command *command)
 {
@@ -27,10 +27,12 @@ static enum place place_in_help(const struct command *command, const char *stem)
 {
     if (mentions(command->summary, stem))
         return IN_SUMMARY;
+    if (mentions(command->text, stem))
+        return IN_TEXT;
     for (size_t i = 0; i < COMMAND_OPTIONS_MAX; i++)
         if (mentions(command->options[i].name, stem) || mentions(command->options[i].help, stem))
             return IN_OPTIONS;
-    return mentions(command->text, stem) || mentions(command->example, stem) ? IN_TEXT : NOWHERE;
+    return mentions(command->example, stem) ? IN_EXAMPLE : NOWHERE;
 }
 
 static const char *stem_of(struct client *c, const char *word)
@@ -49,15 +51,13 @@ static const char *stem_of(struct client *c, const char *word)
 
 const char *hints_search(struct client *c, const char *word)
 {
-    const char *stem = stem_of(c, word), *found = NULL;
-    int n = 0;
+    const char *stem = stem_of(c, word);
 
     if (strlen(stem) < WORD_MIN_LEN)
         return NULL;
     for (enum place place = IN_SUMMARY; place < NOWHERE; place++)
-        for (const struct command *one = NULL; n < FOUND_MAX && (one = commands_next(one));)
+        for (const struct command *one = NULL; (one = commands_next(one));)
             if (place_in_help(one, stem) == place)
-                found = client_format(c, "%s%s %s", n++ ? found : "the help of these has that word",
-                                      found ? ";" : ":", hints_describe(c, one));
-    return found;
+                return hints_describe(c, one);
+    return NULL;
 }

@@ -6,7 +6,7 @@
 
 /* The command and its summary, as a clause. */
 const char *hints_describe(struct client *c, const struct command *command);
-/* Describes the commands whose help has the word. NULL: there is none. */
+/* Describes the command whose help has the word in the most telling place. NULL: there is none. */
 const char *hints_search(struct client *c, const char *word);
 
 #endif

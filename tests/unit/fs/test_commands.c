@@ -59,10 +59,21 @@ static bool takes_option(const struct command *command, const char *name)
     return command->flags & COMMAND_SETTINGS && opts_is_setting(name);
 }
 
+static int count(const char *text, const char *wanted)
+{
+    int n = 0;
+
+    for (; (text = strstr(text, wanted)); text++)
+        n++;
+    return n;
+}
+
 /* Each "quorumfs WORD" is a command, and takes the options that follow it before the clause ends.
  */
 static void check_advice(const char *advice)
 {
+    if (count(advice, "quorumfs ") - count(advice, "quorumfs help") > 1)
+        fail_msg("more than one command: %s", advice);
     for (const char *at = advice; (at = strstr(at, "quorumfs "));) {
         char word[40] = "", next_word[40] = "", option[40];
         const struct command *command;
@@ -96,7 +107,10 @@ static void test_advice_names_only_what_exists(void **state)
 static void test_a_wrong_guess_gets_the_right_command(void **state)
 {
     static const char *const guesses[][2] = {
-        {"stauts", "did you mean \"status\"?"},
+        {"stauts", "did you mean \"status\"? See quorumfs help status"},
+        {"elect db", "on one machine at a time; see quorumfs help lock"},
+        {"nodes", "see quorumfs help member list"},
+        {"rm a --force", "see quorumfs help rm"},
         {"STATUS", "did you mean \"status\"?"},
         {"destroy", "to end a cluster"},
         {"template", "there are no templates"},
@@ -203,6 +217,25 @@ static void test_a_wrong_guess_gets_the_right_command(void **state)
     buf_fini(&why);
 }
 
+static void test_each_hint_has_one_command_and_one_topic(void **state)
+{
+    struct buf why = {0};
+
+    (void)state;
+    for (const struct hint *row = hints_of_commands; row->names; row++) {
+        struct client c = {.why = &why};
+        const char *word = client_format(&c, "%.*s", (int)strcspn(row->names, "| "), row->names);
+
+        buf_clear(&why);
+        /* The second word has a hint of its own. */
+        assert_int_equal(hints_refuse_command(&c, word, "db"), OPTS_EXIT_USAGE);
+        if (count(buf_cstr(&why), "quorumfs help") != 1 || count(buf_cstr(&why), "quorumfs ") > 2)
+            fail_msg("%s", buf_cstr(&why));
+        client_end(&c);
+    }
+    buf_fini(&why);
+}
+
 static void test_what_only_looks_like_a_guess_is_taken(void **state)
 {
     static const char *const lines[][2] = {
@@ -234,6 +267,7 @@ int main(void)
         cmocka_unit_test(test_each_example_is_a_valid_use_of_its_command),
         cmocka_unit_test(test_advice_names_only_what_exists),
         cmocka_unit_test(test_a_wrong_guess_gets_the_right_command),
+        cmocka_unit_test(test_each_hint_has_one_command_and_one_topic),
         cmocka_unit_test(test_what_only_looks_like_a_guess_is_taken),
     };
 
