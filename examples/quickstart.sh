@@ -9,13 +9,13 @@
 #   BUILD_DIR       where to build          (default: build/ in the source tree)
 #   QUICKSTART_DIR  where data and mount are (default: /var/lib/quorumfs-quickstart as root, else in ~/.local/state)
 #   QUORUMFS        an installed program, which then is not built
-#   QFS_MIRROR      a mirror of Debian, for libraft 0.15 where the system has another release (default: the one that apt uses)
+#   QFS_MIRROR      a mirror of Debian, for the libraft that Debian 12 lacks (default: the one that apt uses)
 set -euo pipefail
 export LC_ALL=C
 umask 022
 unset CDPATH
 
-packages=(cmake ninja-build gcc pkg-config libc6-dev libfuse3-dev fuse3 liblz4-dev libuv1-dev libsqlite3-dev libssl-dev libprotobuf-c-dev
+packages=(cmake ninja-build gcc pkg-config libc6-dev libfuse3-dev fuse3 libuv1-dev libsqlite3-dev libssl-dev libprotobuf-c-dev
     protobuf-c-compiler libxxhash-dev uthash-dev libinih-dev libjson-c-dev libarchive-dev libnghttp2-dev libcrypt-dev lowdown)
 
 here=$(cd "$(dirname "$0")" && pwd)
@@ -38,7 +38,7 @@ die() {
 
 is_installed() { [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]; }
 offered_version() { apt-cache policy "$1" | sed -n 's/^  Candidate: \([0-9]\)/\1/p'; }
-system_has_raft() { grep -qx VERSION_CODENAME=bookworm /etc/os-release; } # only Debian 12 has libraft 0.15
+system_has_raft() { ! grep -qx VERSION_CODENAME=bookworm /etc/os-release; } # that of Debian 12 is too old
 
 missing_packages() {
     local p parser=libllhttp-dev raft=libraft-dev
@@ -72,7 +72,7 @@ install_packages() {
         mapfile -t missing < <(missing_packages) # only now does apt know what is offered
         DEBIAN_FRONTEND=noninteractive apt-get -q install -y --no-install-recommends "${missing[@]}"
     fi
-    system_has_raft || [ ! -e "$root/CMakeLists.txt" ] || "$root/fs/package/libraft.sh" "$build/libraft"
+    system_has_raft || [ ! -e "$root/CMakeLists.txt" ] || "$root/fs/package/libraft.sh" "$build/libraft-0.22"
 }
 
 need_fuse() {

@@ -75,10 +75,17 @@ add_library(qfs_replica STATIC
     fleet/seen.c
     fleet/sockets.c
     fleet/top.c
+    guard/entries.c
     guard/guard.c
+    guard/guard_disk.c
     guard/guard_elect.c
-    guard/guard_glance.c
-    guard/guard_peer.c
+    guard/guard_follower.c
+    guard/guard_leader.c
+    guard/guard_marker.c
+    guard/guard_members.c
+    guard/guard_send.c
+    guard/guard_start.c
+    guard/guard_state.c
     join/admit.c
     join/authority.c
     join/closing.c

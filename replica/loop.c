@@ -25,11 +25,6 @@ const char *__tsan_default_suppressions(void)
 }
 #endif
 
-static void closed_cb(struct raft *raft)
-{
-    (void)raft;
-}
-
 static void close_handle_cb(uv_handle_t *handle, void *arg)
 {
     (void)arg;
@@ -37,7 +32,7 @@ static void close_handle_cb(uv_handle_t *handle, void *arg)
         uv_close(handle, NULL);
 }
 
-/* libraft's log is the memory of entries that the store thread is still applying. From here on no
+/* The guard's log is the memory of entries that the store thread is still applying. From here on no
  * more come, so this ends however much the others write. */
 static void close_raft(struct replica *r)
 {
@@ -50,14 +45,14 @@ static void close_raft(struct replica *r)
     if (r->id.is_reader)
         network_abandon(r);
     else
-        raft_close(&r->raft, closed_cb);
+        guard_close(&r->guard);
     uv_close((uv_handle_t *)&r->loop.beat, NULL);
     uv_close((uv_handle_t *)&r->loop.late, NULL);
     uv_close((uv_handle_t *)&r->loop.fresh, NULL);
     uv_close((uv_handle_t *)&r->loop.wake, NULL);
 }
 
-/* libraft must not be closed while a snapshot or a write is under way: its callbacks would run twice. */
+/* Closing waits for the disk, which may hang. So it begins only when nothing is being written. */
 static void try_close(struct replica *r)
 {
     struct loop *l = &r->loop;

@@ -117,18 +117,17 @@ struct replica {
 
     /* Raft loop only, once it runs. */
     struct loop loop;
-    struct raft_io io;            /* log_io's, decorated by `network` and then by `guard` */
+    struct raft_io io;            /* log_io's, decorated by `network` */
     struct network network;       /* connections to the other members */
     struct own_key own_key;       /* by which the others know us */
     struct closing closing;       /* of a cluster of one that got an address */
     struct authority authority;   /* certificates that the user has, besides */
     struct starts starts;         /* numbers of starts: ours, and what was seen of the others */
     struct raft raft;             /* libraft's state */
-    struct raft_fsm fsm;          /* fsm.c */
     struct guard guard;           /* what makes libraft safe */
     struct replica *kept_before;  /* of members that could not be freed: a checker of leaks finds them by this list */
-    bool raft_inited;             /* raft_init succeeded: raft_close is due */
-    struct raft_apply apply;      /* the one entry in flight */
+    bool raft_inited;             /* guard_init succeeded: guard_close is due */
+    struct guard_request apply;   /* the one entry in flight */
     int64_t election_ns, heartbeat_ns; /* the cluster settings, as of the start */
 
     /* Each has its own rules. */
@@ -216,7 +215,8 @@ extern const struct upstream quorum_upstream;
 void introduce_step(struct replica *r, int64_t now_ns);
 
 /* quorum/fsm.c */
-void fsm_init(struct replica *r);
+void fsm_apply(void *replica, uint64_t index, const struct raft_entry *entry); /* these two are hooks of the guard */
+bool fsm_sync(void *replica, uint64_t index, uint64_t term);
 uint64_t fsm_marker_bytes(void);                        /* MEMBER_MARKER_BYTES, or a test's */
 
 /* As peer_send; raft loop. */

@@ -285,10 +285,8 @@ static int read_settings(struct replica *r, unsigned *election_ms, unsigned *hea
 
 static int raft_error(struct replica *r, int rv, struct buf *why)
 {
-    const char *detail = raft_errmsg(&r->raft);
+    const char *detail = r->io.errmsg;
 
-    if (!*detail)
-        detail = r->io.errmsg;
     if (r->guard.why.len > 0)
         buf_printf(why, "\"%s\": %s", r->dir.path, buf_cstr(&r->guard.why));
     else if (rv == RAFT_CORRUPT || rv == RAFT_MALFORMED)
@@ -300,9 +298,11 @@ static int raft_error(struct replica *r, int rv, struct buf *why)
 
 static int start_raft(struct replica *r, struct buf *why)
 {
-    const struct guard_hooks hooks = {r, hook_fail, hook_tick, hook_written, hook_install, hook_full, hook_step,
-                                      hook_heard, hook_appended, hook_committed, hook_counts, network_abstains, hook_unfit};
-    char address[16], wider[32]; /* "[::]:PORT" */
+    const struct guard_hooks hooks = {.data = r, .fail = hook_fail, .tick = hook_tick, .written = hook_written, .apply = fsm_apply,
+                                      .sync = fsm_sync, .install = hook_install, .full = hook_full, .step = hook_step,
+                                      .abstains = network_abstains, .unfit = hook_unfit, .heard = hook_heard,
+                                      .appended = hook_appended, .committed = hook_committed, .counts = hook_counts};
+    char wider[32]; /* "[::]:PORT" */
     int err, rv;
 
     rv = log_io_init(&r->io, &r->loop.uv, r->dir.raft, guard_disk_failed);
@@ -311,19 +311,13 @@ static int start_raft(struct replica *r, struct buf *why)
     _Static_assert((int)MEMBER_SEGMENT_BYTES == SEGMENT_ALLOCATED_BYTES, "the disk's budget counts the log's segments");
     r->guard.marker_bytes = fsm_marker_bytes();
     network_install(r);
-    guard_install(&r->guard, &r->raft, &r->io, &hooks);
-    fsm_init(r);
-    snprintf(address, sizeof address, "%" PRIu32, r->id.member_id);
-    rv = raft_init(&r->raft, &r->io, &r->fsm, r->id.member_id, address);
+    rv = guard_init(&r->guard, &r->raft, &r->io, r->id.member_id, &hooks);
     if (rv)
         return raft_error(r, rv, why);
     r->raft_inited = true;
-    guard_configure(&r->guard, (unsigned)(r->election_ns / 1000000), (unsigned)(r->heartbeat_ns / 1000000));
-    r->guard.heard_ns = clock_boottime_ns(); /* a leader has an election timeout to show itself */
-    rv = raft_start(&r->raft);
+    rv = guard_start(&r->guard, (unsigned)(r->election_ns / 1000000), (unsigned)(r->heartbeat_ns / 1000000));
     if (rv)
         return raft_error(r, rv, why);
-    guard_started(&r->guard);
     progress_tick(r, clock_boottime_ns()); /* the own clock must not count before the first tick */
     loop_publish(r);
     reach_name(r, wider, sizeof wider);
@@ -549,7 +543,7 @@ static struct replica *member_new(const struct replica_options *options)
 }
 
 /* Ends what runs, in an order in which nobody uses what is gone: the loop waits for the store
- * thread before it frees libraft's log, and libraft's workers may be waiting for it, too. */
+ * thread before it closes the log, and libuv's workers may be waiting for it, too. */
 static void member_close(struct replica *r, bool loop_made)
 {
     bool keep = false;

@@ -48,7 +48,7 @@ EVERYDAY = ("shipped",)  # these builds run the everyday tests as they are
 RISKS = (
     "power/(cuts|log).*",
     "crash/.*",
-    "cluster/killed",
+    "cluster/killed(-(one|two)-old)?",
     "cluster/upgrade(-(5760ea9|da2453e|0150585|ff248f68|c1222c0e))?",
     "cluster/rolling",
     "sim/(three|five|one_grows|reads|locks|sick)-long",

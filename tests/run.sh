@@ -24,15 +24,15 @@ PATH=/usr/sbin:/usr/bin:$PATH # Debian's programs, not what a version manager pu
 packages_of_quick=(libcmocka-dev)
 packages_of_mounts=(bats attr inotify-tools iproute2 netbase util-linux mount procps e2fsprogs
     python3 python3-hpack curl jq etcd-client openssl strace git rsync vim sqlite3 busybox)
-# Earlier releases need http-parser.
-packages_of_ci=(libhttp-parser-dev linux-libc-dev-arm64-cross linux-libc-dev-amd64-cross
+# Earlier releases need http-parser, lz4 and libraft 0.15.
+packages_of_ci=(libhttp-parser-dev liblz4-dev linux-libc-dev-arm64-cross linux-libc-dev-amd64-cross
     etcd-server python3-etcd3 python3-lmdb python3-yaml python3-fusepy
     clang-format clang-tidy shellcheck shfmt black mypy pyflakes3 lintian dpkg-dev file
     man-db groff-base bash-completion make patch systemd libarchive-tools cpio xz-utils
     qemu-system-x86 xfsprogs btrfs-progs prometheus nginx faketime iptables psmisc
     default-jre-headless ca-certificates-java)
 if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
-    packages_of_ci+=(libfuse2)
+    packages_of_ci+=(libfuse2 libraft-dev)
 else
     packages_of_ci+=(libfuse2t64 binutils-gold)
 fi
@@ -49,7 +49,6 @@ build=$(realpath -m "${BUILD_DIR:-$root/build}")
 jobs=${JOBS:-$((3 * $(nproc)))}
 export QFS_GUEST_CACHE=${QFS_GUEST_CACHE:-$build/guest}
 export QFS_RELEASE_CACHE=${QFS_RELEASE_CACHE:-$build/releases}
-export PKG_CONFIG_PATH=$build/libraft${PKG_CONFIG_PATH:+:$PKG_CONFIG_PATH} # for earlier releases
 # shellcheck source=tests/lib/machine.bash
 . "$root/tests/lib/machine.bash"
 
@@ -97,6 +96,15 @@ build() { # build PRESET: it stops at the first warning
     cmake --build "$build/$1" -j "$(nproc)"
 }
 
+# Only Debian 12 can install libraft 0.15. Earlier releases are built with it, and its loader has to
+# read the logs that this one writes.
+unpack_old_libraft() {
+    export QFS_OLD_LIBRAFT=$build/libraft-0.15
+    fs/package/libraft.sh "$QFS_OLD_LIBRAFT" "$(dpkg --print-architecture)" bookworm
+    LD_LIBRARY_PATH=$(echo "$(tests/lib/unpacked.sh old-libraft)"/usr/lib/*-linux-*)
+    export LD_LIBRARY_PATH
+}
+
 # prepare [PACKAGE...]: what all but the README's command need. Tests have no network, so this also
 # fills the cache of programs that are only unpacked.
 prepare() {
@@ -107,6 +115,7 @@ prepare() {
     choose_tmpdir
     tests/etcd/newer.sh >/dev/null
     tests/lib/unpacked.sh fips myhostname recipes >/dev/null
+    grep -qx VERSION_CODENAME=bookworm /etc/os-release || unpack_old_libraft
 }
 
 build_releases() {

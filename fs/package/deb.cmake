@@ -9,11 +9,11 @@ as a mounted file system. A file is a key, its content is the value, and
 closing a file after writing it is one atomic, durable, replicated put.
 Locks, leases, transactions, watches and old revisions are files, too.")
 
-# dpkg-shlibdeps finds the libraries, each from some release on. Other releases of libraft have other struct layouts, as CMakeLists.txt says.
+# dpkg-shlibdeps finds the libraries, each from some release on. But even releases of libraft with one soname have other structs.
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "fuse3, libarchive13 (>= 3.6)") # the program loads it by itself, so dpkg-shlibdeps does not see it
 if(NOT QFS_STATIC_RAFT)
-    string(APPEND CPACK_DEBIAN_PACKAGE_DEPENDS ", libraft2 (<< 0.16)")
+    string(APPEND CPACK_DEBIAN_PACKAGE_DEPENDS ", libraft0 (>= ${RAFT_VERSION}), libraft0 (<< ${RAFT_VERSION}.0)")
 endif()
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "attr, inotify-tools, python3, rsync, sqlite3") # for the examples
 

@@ -18,7 +18,6 @@ function(qfs_link_in prefix)
 endfunction()
 
 qfs_link_in(FUSE3 fuse3:libfuse3-dev)
-qfs_link_in(RAFT raft:libraft-dev lz4:liblz4-dev uv_a:libuv1-dev)
 qfs_link_in(LIBUV uv_a:libuv1-dev)
 qfs_link_in(SQLITE3 sqlite3:libsqlite3-dev)
 qfs_link_in(OPENSSL crypto:libssl-dev)
@@ -38,11 +37,11 @@ target_link_options(qfs_portable INTERFACE LINKER:--wrap=libarchive_load,--wrap=
 target_link_libraries(quorumfs PRIVATE qfs_portable)
 
 # The packages that have the licences of these libraries.
-set(QFS_LINKED_IN libfuse3-3 libraft2 liblz4-1 libuv1 libsqlite3-0 libssl3 libprotobuf-c1 libxxhash0 libinih1 libjson-c5 libarchive13
+set(QFS_LINKED_IN libfuse3-3 libuv1 libsqlite3-0 libssl3 libprotobuf-c1 libxxhash0 libinih1 libjson-c5 libarchive13
     libnghttp2-14 libhttp-parser2.9 libcrypt1)
 
 add_custom_target(tarball
-    COMMAND ${CMAKE_CURRENT_LIST_DIR}/tarball.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION} ${CMAKE_SYSTEM_PROCESSOR} ${QFS_LINKED_IN}
+    COMMAND ${CMAKE_CURRENT_LIST_DIR}/tarball.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION} ${CMAKE_SYSTEM_PROCESSOR} ${RAFT_FOLDER} ${QFS_LINKED_IN}
     DEPENDS quorumfs VERBATIM)
 
 # What the LGPL asks to be offered beside the tarball. libraft's linking exception asks for no source.

@@ -1,10 +1,10 @@
 #!/bin/bash
-# tarball.sh BUILD VERSION PROCESSOR PACKAGE...: packs what the preset `portable` installs below
-# /usr/local, with the licences of the Debian packages that are linked in. Fails if the program
-# needs more than the README promises.
+# tarball.sh BUILD VERSION PROCESSOR RAFT PACKAGE...: packs what the preset `portable` installs below
+# /usr/local, with the licences of the libraft in the folder RAFT and of the Debian packages that are
+# linked in. Fails if the program needs more than the README promises.
 set -euo pipefail
-build=$1 name=quorumfs-$2-linux-$3
-shift 3
+build=$1 name=quorumfs-$2-linux-$3 raft=$4
+shift 4
 glibc=2.34
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
@@ -33,12 +33,13 @@ mkdir "$licences"
     echo "libfuse and libxcrypt are under the LGPL. Their sources and that of quorumfs are in"
     echo "${name%-linux-*}-sources.tar, which is offered in the same place as this file."
     echo "Its README says how to link the program with changed libraries."
-    echo "libraft is under the LGPL with a linking exception: see libraft2 in this directory."
+    echo "libraft is under the LGPL with a linking exception: see libraft in this directory."
     echo "The sources of the others are at https://snapshot.debian.org/package/NAME/VERSION/."
     echo
     # shellcheck disable=SC2016
-    dpkg-query -W -f '${source:Package} ${source:Version}\n' "$@" | sort -u
+    dpkg-query -W -f '${source:Package} ${source:Version}\n' "$@" | sort -u - "$raft/source"
 } >"$licences/README"
+cp "$raft/copyright" "$licences/libraft"
 for package; do
     cp "/usr/share/doc/$package/copyright" "$licences/$package"
 done

@@ -23,12 +23,6 @@ struct request {
     struct segment_entry entries[];
 };
 
-struct marker_query {
-    struct raft_io_snapshot_get *get;
-    struct raft_snapshot *snapshot; /* owned */
-    struct marker_query *next;
-};
-
 struct log_io {
     struct raft_io *io;
     uv_loop_t *loop;
@@ -36,14 +30,12 @@ struct log_io {
     log_io_failed_cb failed;
     struct writer *writer; /* owned; NULL until the log is loaded */
     struct segment_metadata metadata;
-    struct segment_marker marker; /* owned; the newest one on the disk */
-    struct marker_query *queries; /* owned; to be answered at the next wake */
     uv_async_t wake;
     uv_timer_t timer;
     uv_work_t first_work;
     raft_io_tick_cb tick;
-    raft_io_close_cb closed; /* NULL until libraft closes */
-    unsigned users;          /* the two handles, and work in libuv's threads */
+    raft_io_close_cb closed; /* NULL until the guard closes */
+    unsigned open_handles;
 };
 
 static int status_of(int err)
@@ -72,7 +64,8 @@ static int explain(struct raft_io *io, int err, const struct buf *why)
 
 /* ---- Configurations and markers ---- */
 
-int log_io_decode_configuration(const struct raft_buffer *buf, struct raft_configuration *out)
+/* raft_configuration_decode would read beyond the end of a malformed one. */
+static int decode_configuration(const struct raft_buffer *buf, struct raft_configuration *out)
 {
     const uint8_t *p = buf->base, *end = p + buf->len;
     int rv = 0;
@@ -113,7 +106,7 @@ static struct raft_snapshot *snapshot_of(const struct segment_marker *m)
                                     .configuration_index = m->configuration_index,
                                     .bufs = buf,
                                     .n_bufs = 1};
-        if (!log_io_decode_configuration(&configuration, &s->configuration))
+        if (!decode_configuration(&configuration, &s->configuration))
             return s;
     }
     raft_free(data);
@@ -172,12 +165,7 @@ static void answer(struct log_io *l, struct request *r)
 
     if (r->job.err)
         tell_failure(l);
-    if (r->put && !status) {
-        buf_fini(&l->marker.configuration);
-        l->marker = r->job.marker;
-    } else {
-        buf_fini(&r->job.marker.configuration);
-    }
+    buf_fini(&r->job.marker.configuration);
     if (r->put)
         r->put->cb(r->put, status);
     if (r->append)
@@ -189,14 +177,7 @@ static void answer(struct log_io *l, struct request *r)
 static void wake_cb(uv_async_t *wake)
 {
     struct log_io *l = wake->data;
-    struct marker_query *queries = l->queries;
 
-    l->queries = NULL;
-    for (struct marker_query *q = queries, *next; q; q = next) {
-        next = q->next;
-        q->get->cb(q->get, q->snapshot, 0);
-        free(q);
-    }
     for (struct writer_job *job = writer_take(l->writer), *next; job; job = next) {
         next = job->next;
         answer(l, (struct request *)job);
@@ -213,14 +194,12 @@ static void wake_loop(void *data)
 
 /* ---- Loading ---- */
 
-/* libraft frees the list. Its allocator is the C library's. */
+/* The guard frees the list with libraft's allocator, which is the C library's. */
 struct entry_list {
     struct raft_entry *list;
     size_t n, cap;
 };
 
-/* Each entry gets a buffer of its own. libraft would free a shared one while messages still use it.
- */
 static int load_entry(void *data, const struct segment_entry *e)
 {
     struct entry_list *all = data;
@@ -250,12 +229,12 @@ static int io_load(struct raft_io *io, raft_term *term, raft_id *vote,
     int err = log_files_load(l->dir, load_entry, &all, &log, &why), rv;
 
     l->metadata = log.metadata;
-    l->marker = log.marker;
     if (!err)
         err = writer_start(l->dir, log.next, wake_loop, l, &l->writer);
-    *snapshot = !err && l->marker.index ? snapshot_of(&l->marker) : NULL;
-    if (!err && l->marker.index && !*snapshot)
+    *snapshot = !err && log.marker.index ? snapshot_of(&log.marker) : NULL;
+    if (!err && log.marker.index && !*snapshot)
         err = QE_NOMEM;
+    buf_fini(&log.marker.configuration);
     rv = explain(io, err, &why);
     buf_fini(&why);
     if (rv) {
@@ -349,73 +328,6 @@ static int io_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io
     return submit(io->impl, r);
 }
 
-static int io_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *req,
-                           raft_io_snapshot_get_cb cb)
-{
-    struct log_io *l = io->impl;
-    struct marker_query *q = malloc(sizeof *q);
-    struct raft_snapshot *snapshot = q ? snapshot_of(&l->marker) : NULL;
-
-    if (!snapshot) {
-        free(q);
-        return RAFT_NOMEM;
-    }
-    *q = (struct marker_query){req, snapshot, l->queries};
-    l->queries = q;
-    req->cb = cb;
-    wake_loop(l);
-    return 0;
-}
-
-/* ---- Work in libuv's threads ---- */
-
-struct work {
-    uv_work_t uv;
-    struct raft_io_async_work *req;
-    int status;
-};
-
-/* The callbacks of requests use libraft's log, so they come before libraft hears of the end. */
-static void release(struct log_io *l)
-{
-    if (--l->users > 0)
-        return;
-    if (l->writer)
-        wake_cb(&l->wake);
-    l->closed(l->io);
-}
-
-static void work_cb(uv_work_t *uv)
-{
-    struct work *w = (struct work *)uv;
-
-    w->status = w->req->work(w->req);
-}
-
-static void work_done_cb(uv_work_t *uv, int status)
-{
-    struct work *w = (struct work *)uv;
-
-    w->req->cb(w->req, status ? RAFT_CANCELED : w->status);
-    release(uv->data);
-    free(w);
-}
-
-static int io_async_work(struct raft_io *io, struct raft_io_async_work *req,
-                         raft_io_async_work_cb cb)
-{
-    struct log_io *l = io->impl;
-    struct work *w = malloc(sizeof *w);
-
-    if (!w)
-        return RAFT_NOMEM;
-    *w = (struct work){.uv.data = l, .req = req};
-    req->cb = cb;
-    l->users++;
-    (void)uv_queue_work(l->loop, &w->uv, work_cb, work_done_cb); /* fails only without work_cb */
-    return 0;
-}
-
 /* ---- Time, start and end ---- */
 
 static raft_time io_time(struct raft_io *io)
@@ -444,7 +356,7 @@ static int io_init(struct raft_io *io, raft_id id, const char *address)
         return RAFT_NOMEM;
     uv_timer_init(l->loop, &l->timer);
     l->wake.data = l->timer.data = l;
-    l->users = 2;
+    l->open_handles = 2;
     return 0;
 }
 
@@ -474,7 +386,13 @@ static int io_start(struct raft_io *io, unsigned ms, raft_io_tick_cb tick, raft_
 
 static void handle_closed_cb(uv_handle_t *handle)
 {
-    release(handle->data);
+    struct log_io *l = handle->data;
+
+    if (--l->open_handles > 0)
+        return;
+    if (l->writer) /* the callbacks of requests come before that of the end */
+        wake_cb(&l->wake);
+    l->closed(l->io);
 }
 
 /* An error loses nothing now: the next start closes the segments, as after a crash. */
@@ -502,8 +420,7 @@ int log_io_init(struct raft_io *io, uv_loop_t *loop, const char *dir, log_io_fai
     if (!l)
         return RAFT_NOMEM;
     *l = (struct log_io){.io = io, .loop = loop, .dir = dir, .failed = failed};
-    *io = (struct raft_io){.version = 2,
-                           .impl = l,
+    *io = (struct raft_io){.impl = l,
                            .init = io_init,
                            .close = io_close,
                            .load = io_load,
@@ -513,10 +430,8 @@ int log_io_init(struct raft_io *io, uv_loop_t *loop, const char *dir, log_io_fai
                            .append = io_append,
                            .truncate = io_truncate,
                            .snapshot_put = io_snapshot_put,
-                           .snapshot_get = io_snapshot_get,
                            .time = io_time,
-                           .random = io_random,
-                           .async_work = io_async_work};
+                           .random = io_random};
     return 0;
 }
 
@@ -527,7 +442,6 @@ void log_io_fini(struct raft_io *io)
     if (!l)
         return;
     writer_free(l->writer);
-    buf_fini(&l->marker.configuration);
     free(l);
 }
 

@@ -16,14 +16,11 @@ typedef void (*log_io_failed_cb)(struct raft_io *io, const char *what, int statu
 int log_io_init(struct raft_io *io, uv_loop_t *loop, const char *dir, log_io_failed_cb failed);
 /* One of these two follows the end of the loop. Both accept an `io` that is all zeros. */
 void log_io_fini(struct raft_io *io);
-void log_io_abandon(struct raft_io *io); /* libraft was not closed: see writer_abandon */
+void log_io_abandon(struct raft_io *io); /* the guard was not closed: see writer_abandon */
 
 /* Makes a log with this term in an empty directory. Its only entry is `conf`, unless that is NULL.
  */
 int log_io_create(const char *dir, uint64_t term, const struct raft_configuration *conf,
                   struct buf *why);
-
-/* The reverse of raft_configuration_encode, which libraft does not export. */
-int log_io_decode_configuration(const struct raft_buffer *buf, struct raft_configuration *out);
 
 #endif

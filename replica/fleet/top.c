@@ -170,7 +170,7 @@ void top_step(struct replica *r)
     const struct relay_news news = {.leader =
                                         atomic_load(&r->submit.leaderless) ? 0 : r->submit.leader,
                                     .term = guard_term(&r->guard),
-                                    .upto = raft_last_applied(&r->raft),
+                                    .upto = guard_applied(&r->guard),
                                     .point = f->top.agreed,
                                     .writable = (uint64_t)replica_room(r) + 1};
     const bool has_more = news.upto > f->relay.upto;

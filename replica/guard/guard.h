@@ -1,14 +1,8 @@
-/* guard: everything that makes libraft safe to use, as rules around libraft's own disk and
- * network functions (struct raft_io).
+/* libraft decides elections, replication and commitment, but does no input or output, and has some
+ * faults. The guard gives it each event, carries out what it answers on a disk and a network
+ * (struct raft_io), and corrects those faults. See README.md.
  *
- * Only the files guard*.c know which version of libraft this is and look into its structs; the
- * others call its public functions: guard.c has the rules between libraft and the disk,
- * guard_peer.c those between members, guard_elect.c those of elections,
- * guard_glance.c only looks. Each rule is one function, with
- * its reason. The guard is put between libraft and log_io after log_io_init and before
- * raft_init.
- *
- * Everything here belongs to the raft loop. */
+ * Everything here belongs to the raft loop. Errors are libraft's codes. */
 #ifndef QFS_REPLICA_GUARD_H
 #define QFS_REPLICA_GUARD_H
 
@@ -16,188 +10,237 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "replica/dir/marker.h"
+#include "replica/guard/entries.h"
 #include "store/base/buf.h"
 #include "store/store.h"
 
 enum {
-    GUARD_MEMBERS_MAX = 64,          /* of one configuration: voters and those that wait to become one */
-    GUARD_MESSAGE_ENTRIES = 1024,    /* of one AppendEntries */
-    GUARD_MESSAGE_BYTES = 1 << 20,   /* of its entries, unless a single one is larger */
-    GUARD_PROMISE_MS = 50,           /* how long a promise counts for who gave it, */
-    GUARD_PROMISE_LONG_MS = 300,     /* or, if that was asked for; nobody promises more */
+    GUARD_MEMBERS_MAX = 64,        /* of one configuration, with or without a vote */
+    GUARD_MESSAGE_ENTRIES = 1024,  /* of one AppendEntries */
+    GUARD_MESSAGE_BYTES = 1 << 20, /* of its entries, unless a single one is larger */
+    GUARD_PROMISE_MS = 50,         /* how long a promise binds the member that gave it */
+    GUARD_PROMISE_LONG_MS = 300,   /* the same, if the leader has asked for a long one */
+    GUARD_NO_ROLE = -1,            /* beside RAFT_VOTER and the like: not in the configuration */
 };
 
 /* Rules that tests can switch off one by one, to show what each is for. Members never do. */
 enum guard_rule {
-    GUARD_TRIM = 1 << 0,          /* entries below our snapshot are cut off a message */
-    GUARD_COMMIT_CAP = 1 << 1,    /* a follower commits only what was compared with its leader's log */
-    GUARD_ACK = 1 << 2,           /* a follower acknowledges only what was compared, and only to that leader */
-    GUARD_COUNT = 1 << 3,         /* a leader counts answers only for entries of its own term */
+    GUARD_TRIM = 1 << 0,          /* entries below our marker are cut off a message */
+    GUARD_COMMIT_CAP = 1 << 1,    /* a follower's commit index never goes back */
+    GUARD_STORED = 1 << 2,        /* only entries on our own disk count as committed */
+    GUARD_CONTACT = 1 << 3,       /* a follower has an election timeout to answer */
     GUARD_BARRIER = 1 << 4,       /* a new leader appends an entry of its own term */
-    GUARD_PATIENCE = 1 << 5,      /* no candidacy while writes or an install are under way */
-    GUARD_ONE_VOTE = 1 << 6,      /* one vote in a term, even during a transfer */
-    GUARD_LATE_WRITE = 1 << 8,    /* a write counts only for entries that were not replaced meanwhile */
-    GUARD_CONFIGURATION = 1 << 9, /* a configuration that was not committed is undone with its entry */
-    GUARD_PROBE = 1 << 10,        /* a member that was away is asked where it stands */
-    GUARD_NUDGE = 1 << 11,        /* followers hear of a commit at once */
-    GUARD_FAIL_STOP = 1 << 12,    /* the first failed write stops the member */
-    GUARD_NEW_TERM = 1 << 14,     /* a sole voter begins a new term */
-    GUARD_INSTALL = 1 << 15,      /* a snapshot replaces a log that differs from it, whatever its terms */
-    GUARD_VOTER = 1 << 16,        /* votes are given whatever the voter's own configuration says */
-    GUARD_PRE_VOTE = 1 << 17,     /* who refuses a pre-vote tells its term */
-    GUARD_MESSAGE = 1 << 18,      /* a message carries a bounded part of the missing entries */
-    GUARD_LEADER = 1 << 19,       /* a leader that is silent or gone does not keep another one from being elected */
-    GUARD_FULL = 1 << 20,         /* a follower with too much to apply takes no more */
-    GUARD_PROMISE = 1 << 21,      /* no vote and no candidacy while a promise to the leader counts */
-    GUARD_RULES = 1 << 22,        /* one above the last */
+    GUARD_LATE_VOTE = 1 << 5,     /* only a candidate hears votes */
+    GUARD_RESEND = 1 << 6,        /* a follower gets entries again that it has lost */
+    GUARD_LATE_WRITE = 1 << 7,    /* a write does not count for entries that were replaced */
+    GUARD_CONFIGURATION = 1 << 8, /* the configuration is the newest one in the log */
+    GUARD_NUDGE = 1 << 9,         /* followers hear of a commit at once */
+    GUARD_FAIL_STOP = 1 << 10,    /* the first failed write stops the member */
+    GUARD_NEW_TERM = 1 << 11,     /* a sole voter begins a new term */
+    GUARD_VOTER = 1 << 12,        /* a member votes whatever its own configuration says */
+    GUARD_PRE_VOTE = 1 << 13,     /* the refusal of a pre-vote tells the term */
+    GUARD_MESSAGE = 1 << 14,      /* a message carries a bounded part of the missing entries */
+    GUARD_LEADER = 1 << 15,       /* a leader that is silent or gone prevents no election */
+    GUARD_FULL = 1 << 16,         /* a follower with too much to apply takes no more */
+    GUARD_PROMISE = 1 << 17,      /* no vote and no candidacy while a promise counts */
+    GUARD_RULES = 1 << 18,        /* one above the last */
 };
 
-struct guard_hooks { /* how the guard speaks to the member */
+/* How the guard speaks to the member. Those from `install` on may be NULL. */
+struct guard_hooks {
     void *data;
-    void (*fail)(void *data, const char *what); /* fail-stop; called once; libraft hears nothing any more */
-    void (*tick)(void *data);                   /* libraft's timer fired (each heartbeat) */
-    void (*written)(void *data, int64_t ns);    /* an entry reached the disk in that time */
-    /* A leader's snapshot has come, and is held back until the database it stands for is here:
-     * guard_install_release or guard_install_drop must follow. Called again when a newer one
-     * replaces it. NULL: a member that never gets one. */
+    /* Called once. Nothing is written, sent or applied afterwards. */
+    void (*fail)(void *data, const char *what);
+    void (*tick)(void *data);                /* once in each heartbeat interval */
+    void (*written)(void *data, int64_t ns); /* entries have reached the disk in that time */
+    /* A committed command. Its payload stays until a marker has passed it. */
+    void (*apply)(void *data, uint64_t index, const struct raft_entry *entry);
+    /* Begins to make the database durable up to that entry; guard_marker_ready has to follow later.
+     * False: not now. */
+    bool (*sync)(void *data, uint64_t index, uint64_t term);
+    /* The leader's marker is held until the database that it stands for is here.
+     * guard_install_release or guard_install_drop has to follow. A newer marker calls it again. */
     void (*install)(void *data, raft_id leader, const struct raft_install_snapshot *snapshot);
-    /* Too much is committed and not applied: no more entries are taken. NULL: never. */
-    bool (*full)(void *data);
-    void (*step)(void *data);                   /* libraft has done something: role, term, indexes may be others. May be NULL */
-    /* For read leases (fresh.h). All NULL: there are none. */
-    void (*heard)(void *data, raft_id leader, const struct raft_append_entries *ae); /* that leader has these entries, whatever becomes of them */
-    void (*appended)(void *data, uint64_t first, const struct raft_entry *entries, unsigned n); /* to our own log */
-    void (*committed)(void *data, uint64_t index);     /* leader: what is committed, before anybody is told */
-    uint64_t (*counts)(void *data, raft_id member, uint64_t index); /* leader: that one has stored all up to `index`: how much of it counts */
-    bool (*abstains)(void *data);                      /* no vote and no candidacy for now. May be NULL */
-    void (*unfit)(void *data, const char *why);        /* as `fail`, and no later start may serve this directory. NULL: `fail` */
+    bool (*full)(void *data);                   /* no more entries can be taken now */
+    void (*step)(void *data);                   /* the role, term or indexes may have changed */
+    bool (*abstains)(void *data);               /* no vote and no candidacy for now */
+    void (*unfit)(void *data, const char *why); /* as `fail`, and no later start may serve */
+
+    /* For read leases: fresh.h describes them. */
+    void (*heard)(void *data, raft_id leader, const struct raft_append_entries *ae);
+    void (*appended)(void *data, uint64_t first, const struct raft_entry *entries, unsigned n);
+    void (*committed)(void *data, uint64_t index);
+    uint64_t (*counts)(void *data, raft_id member, uint64_t index);
+};
+
+/* A proposal. The guard borrows it until `cb`, which gets 0 when its entry is applied. After
+ * RAFT_LEADERSHIPLOST another leader may still commit the entry. */
+struct guard_request {
+    void *data;
+    void (*cb)(struct guard_request *req, int status);
+    uint64_t index, term; /* the guard sets these */
+    struct guard_request *next;
+};
+
+/* What the leader knows of another member, in its present term. */
+struct guard_follower {
+    raft_id id;
+    uint64_t offered;      /* libraft believes that the log was sent up to here */
+    uint64_t sent;         /* the last message really ended here */
+    uint64_t commit;       /* the commit index that it was sent */
+    uint64_t marker;       /* the index of the last marker that it was sent */
+    uint64_t acknowledged; /* it has stored all up to here */
+    bool is_uncounted;     /* libraft was told less than that */
+    bool follows;          /* its last answer was no refusal */
+    bool was_heard;
+    raft_time heard_at;
+};
+
+struct guard_marker {
+    struct raft_snapshot_metadata at; /* owned; index 0: there is no marker */
+    uint8_t data[MARKER_SIZE];
 };
 
 struct guard_write;
-struct guard_send;
 
 struct guard {
-    /* Set once before raft_start. */
-    struct raft *raft;                 /* the guarded one; its `data` points to this guard */
-    struct guard_hooks hooks;
-    struct store_position store;       /* where the database is, for the comparison at start */
+    /* The owner sets these before guard_start. */
+    struct store_position store;               /* where the database is */
     uint8_t cluster_id[STORE_CLUSTER_ID_SIZE]; /* whose entries the log may hold */
-    bool may_be_empty;                 /* this member is new to its cluster: its log comes from others */
-    bool awaits_store;                 /* nothing is applied until another database has come, so this one may be older than the log */
-    unsigned off;                      /* tests only: enum guard_rule that are switched off */
-    unsigned message_entries;          /* GUARD_MESSAGE_ENTRIES, or a test's */
-    struct raft_io saved;              /* log_io's own functions */
+    bool may_be_empty;        /* this member is new, and its log comes from others */
+    bool awaits_store;        /* the database will be replaced, so it may be older than the log */
+    unsigned off;             /* tests only: enum guard_rule that are switched off */
+    unsigned message_entries; /* tests only: instead of GUARD_MESSAGE_ENTRIES */
 
-    /* Raft loop. */
-    raft_io_tick_cb tick;              /* libraft's */
-    raft_io_recv_cb recv;              /* libraft's */
-    int64_t heard_ns;                  /* when a leader of our term, or of a later one, last sent something */
-    int64_t promised_ns;               /* until then a promise counts, or may count that was given before this start */
-    struct raft_message stand;         /* a TimeoutNow that came before the promise was over, and waits for that; type 0: none */
-    bool defers_lead;                  /* the only voter has started, and leads when it no longer abstains */
-    bool steps_down;                   /* guard_step_down */
-    bool failed;                       /* after the first failed write: nothing is passed on */
-    unsigned appends;                  /* writes under way */
-    struct guard_write *writes;        /* the same as a list */
-    struct guard_send *sends;          /* AppendEntries on their way out */
-    uint64_t verified_term;            /* the term whose leader's log ours was compared with */
-    uint64_t verified;                 /* up to here they are the same */
-    uint64_t leader_commit;            /* the highest commit index that leader has told */
-    bool reminding;                    /* libraft is told once more; its answer goes nowhere */
-    uint64_t barrier_term;             /* the last term in which we led and appended a barrier */
-    struct raft_barrier barrier;       /* that one; never freed before the guard */
-    struct guard_told {                /* leader: of a follower */
-        raft_id id;
-        uint64_t commit;               /* the commit index that it was sent */
-        uint64_t cut;                  /* its last message ended before this index, although there were more; 0: it did not */
-        uint64_t uncounted;            /* it has stored all up to here, of which a part does not count yet; 0: all does */
-        uint64_t acknowledged;         /* it has stored all up to here, whether that counts or not */
-        bool heard;                    /* it has answered in this term, */
-        raft_time heard_at;            /* at this time the last time */
-    } told[GUARD_MEMBERS_MAX];
-    unsigned n_told;                   /* used ones; all of `told_term` */
-    uint64_t told_term;                /* when it was leader */
-    bool holding;                      /* an InstallSnapshot waits for its database */
-    struct raft_message held;          /* that one; owned while `holding` */
-    char held_address[32];             /* what held.server_address points to */
-    uint64_t passing_term;             /* true term of a snapshot that is just being handed to libraft with another; 0: none */
-    struct raft_configuration base;    /* the configuration at `base_index`, when the log does not hold its entry */
-    uint64_t base_index;               /* 0: none */
-    bool snapshotting;                 /* a snapshot is being written */
-    struct raft_io_snapshot_put *put;  /* libraft's request for it */
-    raft_io_snapshot_put_cb put_cb;    /* and its callback */
-    struct raft_io_snapshot_put own_put; /* ours, handed to log_io */
-    uint64_t log_bytes;                /* payload bytes of entries since the last snapshot */
-    uint64_t marker_bytes;             /* a marker snapshot is due above it */
-    bool hurry;                        /* the disk is low: above half of it */
-    uint64_t keep_bytes;               /* leader: so much of the log may be kept for members that lack it */
-    uint64_t away_bytes;               /* and so much for those of them that do not answer */
-    uint64_t readers_bytes;            /* so much is kept in any case, for readers that are behind */
-    bool forced;                       /* a marker is due, however short the log is */
-    uint64_t drop_upto;                /* that one keeps no entry up to here, whoever lacks it */
-    struct buf why;                    /* the sentence of a refused start */
+    /* The owner may change these at any time. */
+    uint64_t marker_bytes;  /* a marker is due after so much of the log */
+    bool hurry;             /* the disk is low: after half of that */
+    uint64_t keep_bytes;    /* leader: so much of the log may be kept for members that lack it */
+    uint64_t away_bytes;    /* and so much for those of them that do not answer */
+    uint64_t readers_bytes; /* so much is kept in any case, for readers that are behind */
+
+    /* guard_start.c, guard.c and guard_disk.c */
+    struct raft *raft;
+    struct raft_io *io;
+    struct guard_hooks hooks;
+    struct buf why; /* the sentence of a refused start */
+    bool failed, closing, applying;
+    struct entries log;
+    uint64_t applied;
+    struct guard_request *requests; /* in the order of the log */
+    struct guard_write *writes;     /* under way, the oldest first */
+    raft_term stored_term;
+    raft_id stored_vote;
+
+    /* guard_elect.c */
+    int64_t heard_ns;          /* when a leader of our term, or a later one, last sent something */
+    int64_t promised_ns;       /* until then a promise counts */
+    struct raft_message stand; /* a TimeoutNow that has to wait; type 0: none */
+    bool defers_lead;          /* the only voter leads when it no longer abstains */
+
+    /* guard_leader.c and guard_members.c */
+    raft_term led_term;
+    raft_time led_since, contacts_counted_at;
+    bool steps_down;
+    struct guard_follower followers[GUARD_MEMBERS_MAX];
+    unsigned n_followers;
+    struct guard_request *promotion; /* waits until `promotee` has caught up */
+    raft_id promotee;
+
+    /* guard_marker.c */
+    struct guard_marker marker;      /* the newest one */
+    struct guard_marker next_marker; /* our own, until it is written */
+    unsigned trailing;               /* so many entries up to that one will be kept */
+    bool snapshotting;               /* a marker is under way, our own or the leader's */
+    struct raft_io_snapshot_put put;
+    uint64_t log_bytes; /* of the payloads since the last marker */
+    bool forced;        /* a marker is due, however short the log is */
+    uint64_t drop_upto; /* that one keeps no entry up to here, whoever lacks it */
+    bool holding;       /* `held` is an InstallSnapshot that waits for its database */
+    struct raft_message held;
 };
 
-/* Decorates `io`, which log_io_init (or a test) has filled. */
-void guard_install(struct guard *g, struct raft *raft, struct raft_io *io, const struct guard_hooks *hooks);
-/* After raft_init: the settings that we never leave to libraft's defaults. */
-void guard_configure(struct guard *g, unsigned election_ms, unsigned heartbeat_ms);
-void guard_fini(struct guard *g);
-void guard_disk_failed(struct raft_io *io, const char *what, int status); /* stops the member */
+/* ---- Start and end ---- */
 
-const struct raft_entry *guard_entry_at(const struct guard *g, uint64_t index); /* NULL: not in the log */
-uint64_t guard_log_offset(const struct guard *g);                /* the log has all entries after this index */
-uint64_t guard_term_of(const struct guard *g, uint64_t index);   /* 0: not in the log */
-uint64_t guard_commit(const struct guard *g);
-uint64_t guard_snapshot_index(const struct guard *g);
-uint64_t guard_term(const struct guard *g);
-unsigned guard_servers(const struct guard *g, unsigned *voters);
-unsigned guard_voters(const struct guard *g, raft_id *out, unsigned max); /* of the newest configuration */
-bool guard_transferring(const struct guard *g);                  /* leader, and handing over */
-/* Neither a vote nor a candidacy for so long from now on, at most GUARD_PROMISE_LONG_MS. False: not
- * promised, since `leader` is not the one that we follow. */
+/* Initialises `raft` and `io`, and borrows both. If it succeeds, guard_close has to follow. */
+int guard_init(struct guard *g, struct raft *raft, struct raft_io *io, raft_id id,
+               const struct guard_hooks *hooks);
+/* Loads the log. `why` or io->errmsg may explain an error. */
+int guard_start(struct guard *g, unsigned election_ms, unsigned heartbeat_ms);
+void guard_close(struct guard *g); /* ends all requests, and begins to close `io` */
+void guard_fini(struct guard *g);  /* when `io` is closed, or was never opened */
+
+/* ---- Requests to a leader. If one returns an error, its callback is not called. ---- */
+
+/* Takes the payload unless it returns RAFT_NOTLEADER, which it also does during a handover. Any
+ * other error has stopped the member. `req` may be NULL. */
+int guard_propose(struct guard *g, enum raft_entry_type type, struct raft_buffer payload,
+                  struct guard_request *req);
+/* Adds a member as RAFT_SPARE, gives one another role, or removes it with GUARD_NO_ROLE. A future
+ * voter catches up first; if it cannot, the callback gets RAFT_NOCONNECTION. RAFT_CANTCHANGE:
+ * another change is under way. */
+int guard_change(struct guard *g, raft_id id, int role, struct guard_request *req);
+int guard_transfer(struct guard *g,
+                   raft_id to);        /* tries for one election timeout; 0: to any voter */
+void guard_step_down(struct guard *g); /* with the next tick */
+void guard_recount(struct guard *g);   /* hooks.counts may now answer more */
+
+/* ---- Promises ---- */
+
+/* Neither a vote nor a candidacy for so long, at most GUARD_PROMISE_LONG_MS. False: nothing is
+ * promised, since we do not follow `leader`. */
 bool guard_promise(struct guard *g, raft_id leader, unsigned ms);
-void guard_bind(struct guard *g, int64_t until_ns);              /* as the leader: the same, by ourselves */
-void guard_recount(struct guard *g);                             /* hooks.counts may answer something else for what does not count yet */
-size_t guard_unwritten_bytes(const struct guard *g);             /* of entries that are on their way to the disk */
-uint64_t guard_oldest_write(const struct guard *g);              /* the first index of the oldest write under way; 0: there is none */
-void guard_step_down(struct guard *g);                           /* a leader becomes a follower with its next tick */
-bool guard_busy(const struct guard *g);                          /* closing now would meet work under way */
-bool guard_settled(const struct guard *g);                       /* leader, and an entry of its own term is committed */
-struct guard_server { /* of the newest configuration */
-    uint32_t id;
-    int role;          /* RAFT_VOTER, RAFT_STANDBY, RAFT_SPARE */
-    uint64_t match;    /* leader: our log is stored there up to this index, as far as it has told; of ourselves what is stored here */
-    uint64_t acknowledged; /* leader: as `match` of another member, with what does not count yet */
-    uint64_t silent_ms; /* leader: since it has answered us in this term; UINT64_MAX: it never has. 0 of ourselves */
-};
-unsigned guard_configuration(const struct guard *g, struct guard_server out[GUARD_MEMBERS_MAX]);
-uint64_t guard_configuration_index(const struct guard *g);
-bool guard_votes(const struct guard *g);                         /* we are a voter of the newest configuration */
-bool guard_changing(const struct guard *g);                      /* a change of the configuration is under way */
-uint64_t guard_stored(const struct guard *g);                    /* index of the last entry on our disk */
-bool guard_may_snapshot(const struct guard *g);                  /* else fsm->snapshot answers RAFT_BUSY */
+void guard_bind(struct guard *g, int64_t until_ns); /* the same for a leader itself */
 
-/* Hands the held InstallSnapshot to libraft, unless it is out of date by now (false: not just
- * now, call again); or forgets it: the leader sends it again. */
-bool guard_install_release(struct guard *g);
-void guard_install_drop(struct guard *g);
+/* ---- News from the disk and the network ---- */
 
-/* The connection to a member has been made anew. A leader whose snapshot was on its way there
- * sends it again, if it is still needed. */
-void guard_member_up(struct guard *g, raft_id id);
-
+void guard_free_message(struct raft_message *m); /* what a received one points to */
+void guard_disk_failed(struct raft_io *io, const char *what, int status);
+void guard_member_up(struct guard *g, raft_id id);   /* the connection to it is new */
+void guard_member_gone(struct guard *g, raft_id id); /* its process seems to have ended */
 /* More of a long message of that member has come. `entries`: it is one of libraft's. */
 void guard_member_sends(struct guard *g, raft_id id, bool entries);
 
-void guard_started(struct guard *g); /* after raft_start */
-/* The process of that member has ended, as far as can be told from here. */
-void guard_member_gone(struct guard *g, raft_id id);
+/* ---- Markers ---- */
 
-/* Called by fsm->snapshot when a marker was begun, and at each apply: decides when the next one is due. */
-void guard_marker_begun(struct guard *g);
-bool guard_marker_is_due(const struct guard *g);
-void guard_marker_consider(struct guard *g);
-void guard_marker_force(struct guard *g, uint64_t drop_upto); /* one begins with the next entry that is applied */
+bool guard_marker_is_due(const struct guard *g); /* it begins when the next entry is applied */
+void guard_marker_force(struct guard *g, uint64_t drop_upto);
+void guard_marker_ready(struct guard *g, const struct marker *marker); /* NULL: hooks.sync failed */
+/* Replaces the log by the held marker, unless that is out of date. False: call again later. */
+bool guard_install_release(struct guard *g);
+void guard_install_drop(struct guard *g); /* the leader will send it again */
+
+/* ---- State ---- */
+
+const struct raft_entry *guard_entry_at(const struct guard *g, uint64_t index); /* or NULL */
+uint64_t guard_term_of(const struct guard *g, uint64_t index); /* 0: not in the log */
+uint64_t guard_log_offset(const struct guard *g); /* the log has all entries after this index */
+uint64_t guard_snapshot_index(const struct guard *g);
+uint64_t guard_stored(const struct guard *g);  /* the last entry on our disk */
+uint64_t guard_commit(const struct guard *g);  /* the last one of those that is committed */
+uint64_t guard_applied(const struct guard *g); /* during hooks.apply, the entry before */
+uint64_t guard_term(const struct guard *g);
+size_t guard_unwritten_bytes(const struct guard *g);
+uint64_t guard_oldest_write(const struct guard *g); /* its first index; 0: none is under way */
+bool guard_busy(const struct guard *g);             /* a write or a marker is under way */
+bool guard_settled(const struct guard *g); /* leader, and an entry of its own term is committed */
+bool guard_transferring(const struct guard *g);
+bool guard_changing(const struct guard *g); /* a change of the configuration is under way */
+
+/* These go by the newest configuration, whether it is committed or not. */
+struct guard_server {
+    uint32_t id;
+    int role; /* RAFT_VOTER, RAFT_STANDBY or RAFT_SPARE */
+    /* Only a leader knows the rest. */
+    uint64_t match;        /* it has stored our log up to this index */
+    uint64_t acknowledged; /* as `match` of another member, with what does not count yet */
+    uint64_t silent_ms;    /* since its last answer in this term; UINT64_MAX: there was none */
+};
+unsigned guard_configuration(const struct guard *g, struct guard_server out[GUARD_MEMBERS_MAX]);
+uint64_t guard_configuration_index(const struct guard *g);
+unsigned guard_servers(const struct guard *g, unsigned *voters);
+unsigned guard_voters(const struct guard *g, raft_id *out, unsigned max);
+bool guard_votes(const struct guard *g);
 
 #endif

@@ -23,7 +23,7 @@
 enum {
     PEER_VERSION = 7,                   /* of the protocol: the highest that is spoken here. Who speaks with whom: versions.h */
     PEER_VERSION_FIRST = 6,             /* that of the first release */
-    PEER_RAFT = 15,                     /* generation of libraft: 0.15 */
+    PEER_RAFT = 15,                     /* the log and the messages are those of libraft 0.15 */
     PEER_ADDRESS_SIZE = 300,            /* "HOST:PORT" with its NUL */
     PEER_MEMBERS_MAX = 64,              /* that connections are kept to */
     PEER_CONNECTIONS_MAX = 64,          /* accepted at a time */

@@ -130,6 +130,5 @@ void peer__raft_head(const struct raft_message *m, Qfs__RaftMessage *out);
 /* Takes the payload of the frame, if it needs it. QE_CORRUPT with a text in *why, QE_NOMEM. */
 int peer__raft_decode(const uint8_t cluster_id[STORE_CLUSTER_ID_SIZE], uint32_t from, struct frame *f, struct raft_message *out,
                       const char **why);
-void peer__raft_free(struct raft_message *m); /* what decode allocated */
 
 #endif

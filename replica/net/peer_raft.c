@@ -15,6 +15,8 @@ enum {
     ENTRIES_MAX = GUARD_MESSAGE_ENTRIES, /* of one message */
     SNAPSHOT_MAX = 4096,                 /* a marker is small */
     CONFIGURATION_FORMAT = 1,
+    RESULT_OF_PRE_VOTE = 1,              /* the field pre_vote of an answer to a candidate */
+    RESULT_OF_VOTE = 2,
 };
 
 /* ---- Out ----------------------------------------------------------------------------------------------------------------- */
@@ -24,18 +26,18 @@ void peer__raft_head(const struct raft_message *m, Qfs__RaftMessage *out)
     qfs__raft_message__init(out);
     out->type = m->type;
     switch (m->type) {
-    case RAFT_IO_APPEND_ENTRIES:
+    case RAFT_APPEND_ENTRIES:
         out->term = m->append_entries.term;
         out->index = m->append_entries.prev_log_index;
         out->index_term = m->append_entries.prev_log_term;
         out->commit = m->append_entries.leader_commit;
         break;
-    case RAFT_IO_APPEND_ENTRIES_RESULT:
+    case RAFT_APPEND_ENTRIES_RESULT:
         out->term = m->append_entries_result.term;
         out->rejected = m->append_entries_result.rejected;
         out->index = m->append_entries_result.last_log_index;
         break;
-    case RAFT_IO_REQUEST_VOTE:
+    case RAFT_REQUEST_VOTE:
         out->term = m->request_vote.term;
         out->candidate = m->request_vote.candidate_id;
         out->index = m->request_vote.last_log_index;
@@ -43,12 +45,12 @@ void peer__raft_head(const struct raft_message *m, Qfs__RaftMessage *out)
         out->disrupt = m->request_vote.disrupt_leader;
         out->pre_vote = m->request_vote.pre_vote;
         break;
-    case RAFT_IO_REQUEST_VOTE_RESULT:
+    case RAFT_REQUEST_VOTE_RESULT:
         out->term = m->request_vote_result.term;
         out->granted = m->request_vote_result.vote_granted;
-        out->pre_vote = m->request_vote_result.pre_vote;
+        out->pre_vote = m->request_vote_result.pre_vote ? RESULT_OF_PRE_VOTE : RESULT_OF_VOTE;
         break;
-    case RAFT_IO_INSTALL_SNAPSHOT:
+    case RAFT_INSTALL_SNAPSHOT:
         out->term = m->install_snapshot.term;
         out->index = m->install_snapshot.last_index;
         out->index_term = m->install_snapshot.last_term;
@@ -153,13 +155,13 @@ int peer_send_raft(struct peers *p, struct raft_io_send *req, const struct raft_
         return RAFT_NOCONNECTION;
     peer__raft_head(m, &head);
     if (peer->phase != PEER_UP)
-        return m->type == RAFT_IO_APPEND_ENTRIES || m->type == RAFT_IO_INSTALL_SNAPSHOT ? RAFT_NOCONNECTION :
+        return m->type == RAFT_APPEND_ENTRIES || m->type == RAFT_INSTALL_SNAPSHOT ? RAFT_NOCONNECTION :
                wait_for_link(peer, &head, req, cb);
     if (link_queued(peer->link) > PEER_QUEUE_BYTES)
         return RAFT_NOCONNECTION;
-    if (m->type == RAFT_IO_APPEND_ENTRIES)
+    if (m->type == RAFT_APPEND_ENTRIES)
         return send_entries(peer, &head, &m->append_entries, req, cb);
-    if (m->type == RAFT_IO_INSTALL_SNAPSHOT)
+    if (m->type == RAFT_INSTALL_SNAPSHOT)
         return send_snapshot(peer, &head, &m->install_snapshot, req, cb);
     return send_frame(peer, &head, NULL, 0, req, cb);
 }
@@ -282,26 +284,28 @@ static int decode(const uint8_t *cluster_id, uint32_t from, const Qfs__RaftMessa
     out->type = (unsigned short)h->type;
     out->server_id = from;
     *why = "a malformed message of libraft";
-    if (h->term == 0 || h->term >> 62 || h->index >> 62 || h->type < RAFT_IO_APPEND_ENTRIES || h->type > RAFT_IO_TIMEOUT_NOW)
+    if (h->term == 0 || h->term >> 62 || h->index >> 62 || h->type < RAFT_APPEND_ENTRIES || h->type > RAFT_TIMEOUT_NOW)
         return QE_CORRUPT;
-    if (f->payload_len > 0 && h->type != RAFT_IO_APPEND_ENTRIES && h->type != RAFT_IO_INSTALL_SNAPSHOT)
+    if (f->payload_len > 0 && h->type != RAFT_APPEND_ENTRIES && h->type != RAFT_INSTALL_SNAPSHOT)
         return QE_CORRUPT;
     switch (h->type) {
-    case RAFT_IO_APPEND_ENTRIES:
+    case RAFT_APPEND_ENTRIES:
         return decode_entries(cluster_id, h, f, &out->append_entries, why);
-    case RAFT_IO_INSTALL_SNAPSHOT:
+    case RAFT_INSTALL_SNAPSHOT:
         return decode_snapshot(h, f, &out->install_snapshot, why);
-    case RAFT_IO_APPEND_ENTRIES_RESULT:
-        out->append_entries_result = (struct raft_append_entries_result){h->term, h->rejected, h->index};
+    case RAFT_APPEND_ENTRIES_RESULT:
+        out->append_entries_result = (struct raft_append_entries_result){.term = h->term, .rejected = h->rejected, .last_log_index = h->index};
         return 0;
-    case RAFT_IO_REQUEST_VOTE:
-        out->request_vote = (struct raft_request_vote){h->term, h->candidate, h->index, h->index_term, h->disrupt, h->pre_vote};
+    case RAFT_REQUEST_VOTE:
+        out->request_vote = (struct raft_request_vote){.term = h->term, .candidate_id = h->candidate, .last_log_index = h->index,
+                                                       .last_log_term = h->index_term, .disrupt_leader = h->disrupt, .pre_vote = h->pre_vote};
         return h->candidate == from && h->pre_vote <= 1 ? 0 : QE_CORRUPT;
-    case RAFT_IO_REQUEST_VOTE_RESULT:
-        out->request_vote_result = (struct raft_request_vote_result){h->term, h->granted, (raft_tribool)h->pre_vote};
-        return h->pre_vote <= raft_tribool_false ? 0 : QE_CORRUPT;
+    case RAFT_REQUEST_VOTE_RESULT:
+        out->request_vote_result = (struct raft_request_vote_result){.term = h->term, .vote_granted = h->granted,
+                                                                     .pre_vote = h->pre_vote == RESULT_OF_PRE_VOTE};
+        return h->pre_vote <= RESULT_OF_VOTE ? 0 : QE_CORRUPT;
     default:
-        out->timeout_now = (struct raft_timeout_now){h->term, h->index, h->index_term};
+        out->timeout_now = (struct raft_timeout_now){.term = h->term, .last_log_index = h->index, .last_log_term = h->index_term};
         return 0;
     }
 }
@@ -321,15 +325,4 @@ int peer__raft_decode(const uint8_t cluster_id[STORE_CLUSTER_ID_SIZE], uint32_t 
         *why = "out of memory";
     qfs__raft_message__free_unpacked(h, NULL);
     return err;
-}
-
-void peer__raft_free(struct raft_message *m)
-{
-    if (m->type == RAFT_IO_APPEND_ENTRIES && m->append_entries.n_entries > 0) {
-        raft_free(m->append_entries.entries[0].batch);
-        raft_free(m->append_entries.entries);
-    } else if (m->type == RAFT_IO_INSTALL_SNAPSHOT) {
-        raft_configuration_close(&m->install_snapshot.conf);
-        raft_free(m->install_snapshot.data.base);
-    }
 }

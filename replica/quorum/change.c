@@ -208,7 +208,7 @@ static void begin_goal(struct replica *r, const struct change_goal *new)
         *free_one = *new;
 }
 
-static int raft_role(int wished)
+static int role_in_raft(int wished)
 {
     return wished == STORE_MEMBER_VOTER ? RAFT_VOTER : wished == STORE_MEMBER_STANDBY ? RAFT_STANDBY : -1;
 }
@@ -232,7 +232,7 @@ static int look_at_wish(struct replica *r, const struct view *v, const struct ch
 {
     const struct guard_server *s = server_of(v, g->id);
     struct member_row row;
-    int role = g->kind == REPLICA_CHANGE_REMOVE ? -1 : raft_role(g->role);
+    int role = g->kind == REPLICA_CHANGE_REMOVE ? -1 : role_in_raft(g->role);
 
     *done = false;
     if (!member_table_get(&r->members, g->id, &row)) {
@@ -259,7 +259,7 @@ static bool came_true(struct replica *r, const struct view *v, const struct chan
 
     if (g->kind == REPLICA_CHANGE_REMOVE)
         return !member_table_get(&r->members, g->id, &row);
-    return s && s->role == raft_role(g->role) && !guard_changing(&r->guard);
+    return s && s->role == role_in_raft(g->role) && !guard_changing(&r->guard);
 }
 
 static void begin_transfer(struct replica *r, const struct view *v, struct change_goal *g)
@@ -277,7 +277,7 @@ static void begin_transfer(struct replica *r, const struct view *v, struct chang
 static void begin_level(struct replica *r, struct change_goal *g)
 {
     struct buf ids = {0};
-    int err = r->change.changing || guard_changing(&r->guard) ? QE_BUSY : raise_check(r, g->role, &ids);
+    int err = guard_changing(&r->guard) ? QE_BUSY : raise_check(r, g->role, &ids);
 
     if (err) {
         answer_goal(r, g, err == QE_EXIST ? 0 : err);
@@ -353,40 +353,18 @@ static void row_done(struct replica *r, int64_t now_ns)
 
 /* ---- Steps of the leader ------------------------------------------------------------------------------------------------- */
 
-static void changed_cb(struct raft_change *req, int status)
+static void changed_cb(struct guard_request *req, int status)
 {
-    struct replica *r = req->data;
-
-    r->change.changing = false;
+    (void)req;
     if (status && status != RAFT_LEADERSHIPLOST)
         log_info("replica", "a change of the configuration was given up, to be tried again: %s", raft_strerror(status));
 }
 
-/* What libraft says before it has changed anything is no harm; anything else leaves it in between. */
-static void begun(struct replica *r, int rv, const char *what, uint32_t id)
+/* After an error nothing has changed and the next step tries again, or the member has stopped. */
+static void begin_change(struct replica *r, uint32_t id, int role, const char *what)
 {
-    if (rv == 0)
+    if (guard_change(&r->guard, id, role, &r->change.request) == 0)
         log_info("replica", "%s member %" PRIu32 " term=%" PRIu64 " index=%" PRIu64, what, id, guard_term(&r->guard), (uint64_t)guard_stored(&r->guard));
-    else
-        r->change.changing = false;
-    if (rv && rv != RAFT_NOTLEADER && rv != RAFT_CANTCHANGE && rv != RAFT_DUPLICATEID && rv != RAFT_BADID && rv != RAFT_BADROLE)
-        member_fail(r, "cannot change the configuration: %s", raft_strerror(rv));
-}
-
-/* One at a time: Raft 4.1, and libraft has room for one. */
-static void begin_change(struct replica *r)
-{
-    assert(!r->change.changing);
-    r->change.changing = true;
-}
-
-static void add(struct replica *r, uint32_t id)
-{
-    char address[16];
-
-    snprintf(address, sizeof address, "%" PRIu32, id);
-    begin_change(r);
-    begun(r, raft_add(&r->raft, &r->change.raft, id, address, changed_cb), "adding", id);
 }
 
 static unsigned voters_of(const struct view *v)
@@ -402,8 +380,7 @@ static void assign(struct replica *r, uint32_t id, int role)
 {
     static const char *const what[] = {[RAFT_VOTER] = "promoting", [RAFT_STANDBY] = "making a standby of", [RAFT_SPARE] = "taking the vote of"};
 
-    begin_change(r);
-    begun(r, raft_assign(&r->raft, &r->change.raft, id, role, changed_cb), what[role], id);
+    begin_change(r, id, role, what[role]);
 }
 
 /* No read lease is out, and none is granted in the next second. */
@@ -416,10 +393,10 @@ static bool leases_are_over(struct replica *r)
 static bool step_row(struct replica *r, const struct view *v, const struct member_row *row)
 {
     const struct guard_server *s = server_of(v, row->id);
-    int role = raft_role((int)row->role);
+    int role = role_in_raft((int)row->role);
 
     if (!s && row->role != STORE_MEMBER_LEAVING) {
-        add(r, row->id);
+        begin_change(r, row->id, RAFT_SPARE, "adding");
         return true;
     }
     if (!s) {
@@ -442,12 +419,10 @@ static bool step_row(struct replica *r, const struct view *v, const struct membe
      * itself. A spare is sent nothing; the next step makes a standby of it. */
     if (role == RAFT_STANDBY && s->role == RAFT_VOTER && voters_of(v) == 2)
         role = RAFT_SPARE;
-    if (role >= 0) {
+    if (role >= 0)
         assign(r, row->id, role);
-    } else {
-        begin_change(r);
-        begun(r, raft_remove(&r->raft, &r->change.raft, row->id, changed_cb), "removing", row->id);
-    }
+    else
+        begin_change(r, row->id, GUARD_NO_ROLE, "removing");
     return true;
 }
 
@@ -560,7 +535,7 @@ static void take_request(struct replica *r, uint32_t from, const Qfs__ChangeRequ
     struct change_goal g = {.from = from, .ticket = m->ticket, .kind = (enum replica_change_kind)m->kind, .id = m->id, .role = (int)m->role,
                             .deadline_ns = clock_boottime_ns() + CHANGE_GOAL_MS * MS};
 
-    if (m->kind < REPLICA_CHANGE_ROLE || m->kind > REPLICA_CHANGE_LEVEL || (m->kind == REPLICA_CHANGE_ROLE && raft_role(g.role) < 0))
+    if (m->kind < REPLICA_CHANGE_ROLE || m->kind > REPLICA_CHANGE_LEVEL || (m->kind == REPLICA_CHANGE_ROLE && role_in_raft(g.role) < 0))
         answer_goal(r, &g, QE_INVAL);
     else if (raft_state(&r->raft) == RAFT_LEADER)
         begin_goal(r, &g);
@@ -638,7 +613,7 @@ static void step_leader(struct replica *r, int64_t now_ns)
     for (int i = 0; i < CHANGE_GOALS_MAX; i++)
         if (c->goals[i].from)
             step_goal(r, &v, &c->goals[i], now_ns);
-    if (!c->changing && !c->writing && !guard_transferring(&r->guard) && !guard_changing(&r->guard)) {
+    if (!c->writing && !guard_transferring(&r->guard) && !guard_changing(&r->guard)) {
         warn_of_even_voters(r, &v);
         reconcile(r, &v);
     }
@@ -665,7 +640,7 @@ void change_step(struct replica *r, int64_t now_ns)
 
 void change_init(struct replica *r)
 {
-    r->change.raft.data = r;
+    r->change.request.cb = changed_cb;
     r->change.tickets = (uint64_t)clock_realtime_ns();
 }
 

@@ -24,11 +24,11 @@
 #ifndef QFS_REPLICA_CHANGE_H
 #define QFS_REPLICA_CHANGE_H
 
-#include <raft.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "replica/guard/guard.h"
 #include "replica/net/peer.pb-c.h"
 #include "replica/common/request.h"
 
@@ -55,8 +55,7 @@ struct change_goal { /* a request, at the leader */
 struct change {
     /* As the leader. */
     struct change_goal goals[CHANGE_GOALS_MAX];
-    struct raft_change raft;    /* the one under way; libraft may use it after a failure, so it is never freed */
-    bool changing;              /* it is */
+    struct guard_request request; /* the change of the configuration that is under way */
     uint64_t term;              /* in which the following hold */
     uint64_t fence;             /* the table is as new as raft's configuration once the store has applied this; 0: not known yet */
     int64_t looked_ns;          /* when change_step last did its work */

@@ -176,11 +176,10 @@ static void refuse(struct replica *r, struct batch *b, int err)
     }
 }
 
-static void applied_cb(struct raft_apply *apply, int status, void *result)
+static void applied_cb(struct guard_request *apply, int status)
 {
     struct replica *r = apply->data;
 
-    (void)result;
     if (status) { /* leadership lost: the entry may or may not be committed by another leader */
         submit_take_back(r, true);
         return;
@@ -202,15 +201,12 @@ static bool propose(struct replica *r, struct buf *entry)
     if (exact)
         entry->data = exact;
     payload = (struct raft_buffer){entry->data, entry->len};
-    r->apply.data = r;
-    rv = FAILPOINT("replica.propose") ? RAFT_NOTLEADER : raft_apply(&r->raft, &r->apply, &payload, 1, applied_cb);
-    if (rv == 0) {
-        *entry = (struct buf){0};
-        return true;
-    }
-    if (rv != RAFT_NOTLEADER)
-        member_fail(r, "cannot append to the log: %s", raft_strerror(rv));
-    return false;
+    r->apply = (struct guard_request){.data = r, .cb = applied_cb};
+    rv = FAILPOINT("replica.propose") ? RAFT_NOTLEADER : guard_propose(&r->guard, RAFT_COMMAND, payload, &r->apply);
+    if (rv == RAFT_NOTLEADER)
+        return false;
+    *entry = (struct buf){0};
+    return true;
 }
 
 static void lead(struct replica *r)

@@ -34,7 +34,7 @@ void loop_publish(struct replica *r)
     atomic_store_explicit(&r->term, guard_term(&r->guard), memory_order_relaxed);
     atomic_store_explicit(&r->commit, guard_commit(&r->guard), memory_order_relaxed);
     atomic_store_explicit(&r->last_index, raft_last_index(&r->raft), memory_order_relaxed);
-    atomic_store_explicit(&r->raft_applied, raft_last_applied(&r->raft), memory_order_relaxed);
+    atomic_store_explicit(&r->raft_applied, guard_applied(&r->guard), memory_order_relaxed);
     atomic_store_explicit(&r->snapshot_index, guard_snapshot_index(&r->guard),
                           memory_order_relaxed);
     atomic_store_explicit(&r->log_bytes, r->guard.log_bytes, memory_order_relaxed);

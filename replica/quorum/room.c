@@ -301,7 +301,7 @@ void room_compact(struct replica *r)
 
 /* ---- The log ---- */
 
-/* libraft begins a marker only when an entry is applied, and none is while writes are refused. A
+/* A marker begins only when an entry is applied, and none is while writes are refused. A
  * log that was kept for others goes before its time. */
 static void shorten_log(struct replica *r, int64_t now)
 {

@@ -350,7 +350,7 @@ static void look_at_term(struct replica *r, int64_t now_ns)
         return;
     if (t->settled == 0 && settled(r))
         t->settled = guard_commit(&r->guard);
-    if (t->settled != 0 && t->needed == 0 && raft_last_applied(&r->raft) >= t->settled)
+    if (t->settled != 0 && t->needed == 0 && guard_applied(&r->guard) >= t->settled)
         t->needed = atomic_load(&r->applier.pushed); /* the last entry up to there that has commands, or a later one */
     if (t->needed != 0 && r->life_news.seen >= t->needed) {
         lessor_begin(&r->lessor, now_ns);

@@ -2,10 +2,6 @@
  * loop tries, again and again, until another member leads or the time is over. */
 #include "replica/quorum/transfer.h"
 
-#include <stdlib.h>
-
-#include <utlist.h>
-
 #include "replica/member.h"
 #include "store/base/clock.h"
 #include "store/base/log.h"
@@ -19,36 +15,15 @@ void transfer_init(struct replica *r)
 void transfer_fini(struct replica *r)
 {
     struct transfer *t = &r->transfer;
-    struct transfer_try *try, *next;
 
-    LL_FOREACH_SAFE(t->tries, try, next)
-        free(try);
     pthread_cond_destroy(&t->changed);
     pthread_mutex_destroy(&t->lock);
 }
 
-static void tried_cb(struct raft_transfer *request)
-{
-    (void)request; /* it says nothing; the next step looks who leads */
-}
-
-/* The tries are few: libraft ends one after an election timeout, and only then is there another. */
+/* While promises count, the chosen one would get no votes. */
 bool transfer_try(struct replica *r, uint32_t to)
 {
-    struct transfer_try *try = rounds_free(r) ? calloc(1, sizeof *try) : NULL; /* else the chosen one would get no votes yet */
-    int rv;
-
-    if (!try || guard_changing(&r->guard)) { /* libraft gets confused by both at a time */
-        free(try);
-        return false;
-    }
-    rv = raft_transfer(&r->raft, &try->request, to, tried_cb);
-    if (rv) { /* nobody is fit just now */
-        free(try);
-        return false;
-    }
-    LL_PREPEND(r->transfer.tries, try);
-    return true;
+    return rounds_free(r) && guard_transfer(&r->guard, to) == 0;
 }
 
 void transfer_step(struct replica *r)

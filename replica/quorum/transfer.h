@@ -2,22 +2,15 @@
  * asked for it. So nobody has to wait for an election timeout.
  *
  * libraft's own transfer needs care. The chosen voter may ignore it, so we look who leads, and
- * try again. What libraft sends for it may outlive the request, so no request is freed before
- * libraft is closed. */
+ * try again. */
 #ifndef QFS_REPLICA_TRANSFER_H
 #define QFS_REPLICA_TRANSFER_H
 
 #include <pthread.h>
-#include <raft.h>
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "replica/replica.h"
-
-struct transfer_try {
-    struct raft_transfer request;
-    struct transfer_try *next;
-};
 
 struct transfer {
     pthread_mutex_t lock;
@@ -26,7 +19,6 @@ struct transfer {
     bool over;                 /* under `lock`: we do not lead, or it was given up */
     uint32_t to;               /* under `lock`: the member to lead; 0: whoever is nearest to us */
     int64_t until_ns;          /* under `lock`: then it is given up */
-    struct transfer_try *tries; /* raft loop; owned */
 };
 
 void transfer_init(struct replica *r);

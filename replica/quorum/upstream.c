@@ -19,7 +19,7 @@ static uint64_t term(struct replica *r)
 
 static uint64_t reached(struct replica *r)
 {
-    return raft_last_applied(&r->raft);
+    return guard_applied(&r->guard);
 }
 
 static int send_on(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const void *payload,

@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # In 0.6.0 libraft writes the log. Each release follows the other one through a truncation and an
 # install, and starts with what the other one has left after kill -9.
-# bats file_tags=long
+# bats file_tags=slow
 load ../lib/harness
 load ../lib/cluster
 

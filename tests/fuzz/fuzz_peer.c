@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "replica/guard/guard.h"
 #include "replica/net/peer_internal.h"
 #include "store/base/err.h"
 #include "tests/fuzz/fuzz.h"
@@ -20,11 +21,11 @@ static void on_raft(struct frame *f)
         abort();
     if (err)
         return;
-    if (m.type == RAFT_IO_APPEND_ENTRIES) /* what libraft and the disk will read */
+    if (m.type == RAFT_APPEND_ENTRIES) /* what libraft and the disk will read */
         for (unsigned i = 0; i < m.append_entries.n_entries; i++)
             if (m.append_entries.entries[i].buf.len % 8 || m.append_entries.entries[i].term > m.append_entries.term)
                 abort();
-    peer__raft_free(&m);
+    guard_free_message(&m);
 }
 
 static int on_frame(void *data, struct frame *f)
@@ -112,21 +113,21 @@ size_t fuzz_seed(size_t i, uint8_t *out, size_t max)
     m.index = 7;
     m.index_term = 3;
     m.candidate = 2;
-    if (m.type == RAFT_IO_APPEND_ENTRIES) {
+    if (m.type == RAFT_APPEND_ENTRIES) {
         m.n_entry_term = m.n_entry_type = m.n_entry_len = 2;
         m.entry_term = term;
         m.entry_type = type;
         m.entry_len = len;
         return write_seed(out, FRAME_RAFT, &m.base, entries, sizeof entries);
     }
-    if (m.type == RAFT_IO_INSTALL_SNAPSHOT) {
+    if (m.type == RAFT_INSTALL_SNAPSHOT) {
         m.conf_index = 1;
         m.n_server_id = m.n_server_role = 2;
         m.server_id = id;
         m.server_role = role;
         return write_seed(out, FRAME_RAFT, &m.base, entries, sizeof entries);
     }
-    if (m.type <= RAFT_IO_TIMEOUT_NOW)
+    if (m.type <= RAFT_TIMEOUT_NOW)
         return write_seed(out, FRAME_RAFT, &m.base, NULL, 0);
     hello.address = "127.0.0.1:7000";
     welcome.text = "no";

@@ -12,7 +12,7 @@ wanted=(bash dash coreutils diffutils findutils grep sed mawk gzip tar hostname 
     bsdutils libc-bin ncurses-base netbase util-linux mount procps iproute2 e2fsprogs attr fuse3 bats busybox
     inotify-tools git make patch rsync vim strace perl openssl curl sqlite3 cpio libarchive-tools
     systemd python3 python3-yaml python3-etcd3 python3-hpack python3-lmdb etcd-client etcd-server
-    libraft2 libuv1 libprotobuf-c1 libxxhash0 libinih1 libjson-c5 libhttp-parser2.9 libcmocka0
+    libraft0 libraft2 libuv1 libprotobuf-c1 libxxhash0 libinih1 libjson-c5 libhttp-parser2.9 libcmocka0
     libuv1t64 libllhttp9.2 liblz4-1 base-files libasan8 libubsan1 gcc libc6-dev nginx)
 
 # Prints name and version of each installed package that is wanted or that one of them needs.

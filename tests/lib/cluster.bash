@@ -8,9 +8,16 @@
 #     teardown() { leave_cluster_test; }
 #
 # on N COMMAND... runs a command of the harness (daemon_kill, daemon_pid, rev...) for member N.
+# The members that QFS_OLD_MEMBERS lists, like "1 3", run 0.6.0, which has another generation of libraft.
+
+if [ -n "${QFS_OLD_MEMBERS:-}" ]; then
+    OLD_PROGRAM=$("$QFS_LIB/release.sh" 60e9f7e9)
+    export QFS_FAILPOINTS=0 # it has none
+fi
 
 on() {
     local id=$1 DIR=$QFS_ROOT/d$1 MNT=$QFS_ROOT/m$1 QFS_IN=${QFS_NETNS:+/run/netns/$QFS_NETNS-$1}
+    [[ " ${QFS_OLD_MEMBERS:-} " != *" $1 "* ]] || local QUORUMFS=$OLD_PROGRAM
     shift
     "$@"
 }

@@ -7,6 +7,7 @@ root=$(cd "$(dirname "$0")/../.." && pwd)
 cache=${QFS_RELEASE_CACHE:-${QFS_TESTBIN:?names the directory of the test programs}/../releases}
 build=$(realpath -m "$cache/$commit")
 program=$build/fs/quorumfs
+[ -z "${QFS_OLD_LIBRAFT:-}" ] || export PKG_CONFIG_PATH=$QFS_OLD_LIBRAFT
 
 mkdir -p "$build"
 exec 9>"$build.lock"

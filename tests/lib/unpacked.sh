@@ -11,6 +11,7 @@ set -euo pipefail
 declare -A recipes=( # the suite, and the packages
     [fips]='trixie openssl-provider-fips openssl libssl3t64 libc6'
     [myhostname]='bookworm libnss-myhostname'
+    [old-libraft]='bookworm libraft2'
     [recipes]='bookworm sudo cron openssh-server openssh-client libwrap0 libnsl2 postfix libicu72'
 )
 apt_architecture=$(dpkg --print-architecture)

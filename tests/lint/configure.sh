@@ -30,8 +30,17 @@ refused() {
 
 fake fuse3 3.10.5
 refused 'fuse3 from 3.14' 'found 3.10.5' libfuse3-dev
-fake raft 0.22.1
-refused 'raft from 0.15, below 0.16' 'found 0.22.1' libraft-dev
+# Neither the system's libraft nor an unpacked one is taken if it is untested.
+fake raft 0.23.0
+mkdir "$tmp/libraft-0.22"
+touch "$tmp/libraft-0.22/libraft.a"
+cp "$tmp/pc/raft.pc" "$tmp/libraft-0.22"
+BUILD_DIR=$tmp refused 'libraft 0.22.0 or 0.22.1' 'found 0.23.0' libraft-dev
+# A source tree without an unpacked one, and no mirror.
+mkdir "$tmp/source"
+ln -s "$root"/{CMakeLists.txt,fs} "$tmp/source"
+fake raft 0.15.0
+root=$tmp/source BUILD_DIR='' QFS_MIRROR=file:$tmp/none refused 'found 0.15.0' 'Without a network' "$tmp/build/libraft-0.22"
 fake sqlite3 3.34.1
 refused 'sqlite3 3.40 or newer' 'found 3.34.1' libsqlite3-dev
 mkdir "$tmp/old"

@@ -29,9 +29,14 @@ grep -q '^ExecStart=/usr/bin/quorumfs ' "$root/usr/lib/systemd/system/quorumfs@.
 man -M "$root/usr/share/man" mount.fuse.quorumfs 2>&1 | grep -q 'nocreate' || die "mount.fuse.quorumfs has no man page"
 
 needs=$(dpkg-deb -f "$deb" Depends)
-for package in 'fuse3' 'libarchive13 (>= ' 'libfuse3-3 (>= ' 'libraft2 (>= 0.15' 'libraft2 (<< 0.16)' 'libsqlite3-0 (>= ' 'libc6 (>= '; do
+for package in 'fuse3' 'libarchive13 (>= ' 'libfuse3-3 (>= ' 'libsqlite3-0 (>= ' 'libc6 (>= '; do
     [[ ", $needs," == *", $package"* ]] || die "the package does not need $package, but: $needs"
 done
+if [[ $(readelf -d "$root/usr/bin/quorumfs") == *libraft* ]]; then
+    [[ $needs == *'libraft0 (<< 0.22.'* ]] || die "the package accepts an untested libraft: $needs"
+else
+    grep -q '^Files: libraft/' "$root/usr/share/doc/quorumfs/copyright" || die "the licence of libraft is missing"
+fi
 version=$(dpkg-deb -f "$deb" Version)
 [ "$("$root/usr/bin/quorumfs" --version)" = "quorumfs $version" ] || die "the program is not of version $version"
 zcat "$root/usr/share/doc/quorumfs/changelog.gz" | head -1 | grep -qF "quorumfs ($version)" || die "fs/package/changelog does not begin with version $version"

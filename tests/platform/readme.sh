@@ -41,6 +41,7 @@ quick_start() {
     cmake --install build/release >/dev/null
     unshare --net tests/platform/installed.sh
     [[ $suite == bookworm || $(ldd /usr/bin/quorumfs) == *libllhttp* ]]
+    [[ $suite == bookworm || $(ldd /usr/bin/quorumfs) == *libraft.so.0* ]]
     xargs -d '\n' rm <build/release/install_manifest.txt
 }
 
@@ -59,7 +60,7 @@ portable() {
     cmake --build --preset portable
 }
 
-rm -rf build/libraft /etc/apt/*/quorumfs-libraft* # of an earlier run
+rm -rf build/libraft-* /etc/apt/*/quorumfs-libraft* # of an earlier run
 add_vendor
 before=$(apt_settings)
 [ "$suite" = bookworm ] || add_remains

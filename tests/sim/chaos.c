@@ -13,7 +13,7 @@ static uint64_t healed_ack, next_command = 1;
 /* ---- Clients ------------------------------------------------------------------------------------------------------------- */
 
 struct command {
-    struct raft_apply req;
+    struct guard_request req;
     uint32_t crc;
     bool after_heal;  /* submitted when all trouble was over */
     unsigned attempt; /* of the store's client */
@@ -52,11 +52,10 @@ static void store_command_done(const struct command *c)
     client.seq++;
 }
 
-static void applied_cb(struct raft_apply *req, int status, void *result)
+static void applied_cb(struct guard_request *req, int status)
 {
     struct command *c = req->data;
 
-    (void)result;
     if (status) {
         world.count.lost++;
         client.waiting = false; /* it may be applied or not: the store's client says it again, with the same number */
@@ -130,12 +129,12 @@ static void submit(struct member *m, void *arg)
     payload = (struct raft_buffer){entry.data, entry.len};
     if (store_entry_check(payload.base, payload.len, sim_cluster_id, &c->crc))
         world_fail(m, "simulator: an entry that is not valid");
-    c->req.data = c;
+    c->req = (struct guard_request){.data = c, .cb = applied_cb};
     c->after_heal = world.healed;
     c->attempt = ++client.attempt;
-    rv = raft_apply(m->raft, &c->req, &payload, 1, applied_cb);
+    rv = guard_propose(m->guard, RAFT_COMMAND, payload, &c->req);
     world.count.commands++;
-    if (rv) {
+    if (rv == RAFT_NOTLEADER) {
         buf_fini(&entry);
         client.waiting = false;
     }
@@ -181,7 +180,7 @@ static void client_turn(struct member *none, void *arg)
 /* ---- Membership ---------------------------------------------------------------------------------------------------------- */
 
 struct change {
-    struct raft_change req;
+    struct guard_request req;
     struct member *removed; /* NULL: none */
     uint64_t id;
     int role;               /* -1: removal */
@@ -196,7 +195,7 @@ static void retire(struct member *none, void *arg)
     m->retired = true;
 }
 
-static void change_cb(struct raft_change *req, int status)
+static void change_cb(struct guard_request *req, int status)
 {
     struct change *c = req->data;
 
@@ -209,7 +208,7 @@ static void change_cb(struct raft_change *req, int status)
 
 static bool healthy(const struct member *m)
 {
-    return m->alive && m->paused_until <= world.now && raft_last_applied(m->raft) + 20 >= check_commit();
+    return m->alive && m->paused_until <= world.now && guard_applied(m->guard) + 20 >= check_commit();
 }
 
 /* A careful operator changes nothing unless all voters that remain are well. */
@@ -230,7 +229,7 @@ static struct change *change_new(uint64_t id, int role)
 
     if (!c)
         abort();
-    c->req.data = c;
+    c->req = (struct guard_request){.data = c, .cb = change_cb};
     c->id = id;
     c->role = role;
     return c;
@@ -246,7 +245,7 @@ static void add(struct member *leader)
     if (i == MEMBERS_MAX)
         return;
     c = change_new(members[i].id, RAFT_SPARE);
-    if (raft_add(leader->raft, &c->req, members[i].id, members[i].address, change_cb))
+    if (guard_change(leader->guard, members[i].id, RAFT_SPARE, &c->req))
         return;
     world_log(leader, "adds m%" PRIu64, members[i].id);
     members[i].fresh = true;
@@ -258,7 +257,7 @@ static void assign(struct member *leader, uint64_t id, int role)
     struct change *c = change_new(id, role);
 
     world_log(leader, "gives m%" PRIu64 " role %d", id, role);
-    raft_assign(leader->raft, &c->req, id, role, change_cb);
+    guard_change(leader->guard, id, role, &c->req);
 }
 
 static void drop(struct member *leader, uint64_t id)
@@ -267,7 +266,7 @@ static void drop(struct member *leader, uint64_t id)
 
     c->removed = &members[id - 1];
     world_log(leader, "removes m%" PRIu64, id);
-    raft_remove(leader->raft, &c->req, id, change_cb);
+    guard_change(leader->guard, id, GUARD_NO_ROLE, &c->req);
 }
 
 static void operate(struct member *m, void *arg)
@@ -277,8 +276,7 @@ static void operate(struct member *m, void *arg)
     unsigned voters, n;
 
     (void)arg;
-    if (!guard_settled(m->guard) || m->raft->transfer || r->leader_state.change || r->leader_state.promotee_id ||
-        r->configuration_uncommitted_index)
+    if (!guard_settled(m->guard) || guard_transferring(m->guard) || guard_changing(m->guard))
         return;
     n = guard_servers(m->guard, &voters);
     s = &r->configuration.servers[world_random(n)];
@@ -302,17 +300,14 @@ static void operate(struct member *m, void *arg)
 
 static void transfer(struct member *m, void *arg)
 {
-    struct raft_transfer *t = calloc(1, sizeof *t);
     uint64_t n = m->raft->configuration.n;
 
     (void)arg;
-    if (!t)
-        abort();
-    if (raft_state(m->raft) != RAFT_LEADER || m->raft->leader_state.change || m->raft->leader_state.promotee_id)
+    if (raft_state(m->raft) != RAFT_LEADER)
         return;
-    if (raft_transfer(m->raft, t, world_chance(500) ? 0 : m->raft->configuration.servers[world_random(n)].id, NULL) == 0) {
+    if (guard_transfer(m->guard, world_chance(500) ? 0 : m->raft->configuration.servers[world_random(n)].id) == 0) {
         world.count.transfers++;
-        world_log(m, "transfers to m%llu", t->id);
+        world_log(m, "transfers to m%llu", raft_transferee(m->raft));
     }
 }
 
@@ -446,6 +441,8 @@ static void restart_turn(struct member *none, void *arg)
 
 void chaos_start(void)
 {
+    if (world.opt.scarce)
+        memory_start();
     if (!world.opt.lives)
         world_after(world.knobs.client, NULL, client_turn, NULL);
     world_after(world.knobs.trouble, NULL, trouble_turn, NULL);

@@ -50,6 +50,8 @@ static void check_committed(struct member *m)
     uint64_t commit = guard_commit(m->guard);
 
     check_index(m, commit);
+    if (commit < guard_applied(m->guard))
+        world_fail(m, "the commit index has gone back to %" PRIu64, commit);
     if (m->seen_commit < guard_snapshot_index(m->guard))
         m->seen_commit = guard_snapshot_index(m->guard) - 1;
     if (commit > raft_last_index(m->raft) && !guard_snapshot_index(m->guard))
@@ -75,6 +77,8 @@ static void check_pending_change(struct member *m)
 
     if (index && index <= guard_snapshot_index(m->guard))
         world_fail(m, "configuration %" PRIu64 " counts as uncommitted, although a snapshot has replaced it", index);
+    if (index && (index <= guard_applied(m->guard) || guard_entry_at(m->guard, index)->type != RAFT_CHANGE))
+        world_fail(m, "entry %" PRIu64 " counts as an uncommitted configuration, and is none", index);
 }
 
 void check_member(struct member *m)
@@ -93,8 +97,8 @@ void check_member(struct member *m)
     check_pending_change(m);
     if (m->lives)
         wishes_look(m);
-    if (raft_state(m->raft) == RAFT_UNAVAILABLE)
-        world_fail(m, "libraft has become unavailable");
+    if (m->fsm.applied < guard_snapshot_index(m->guard))
+        world_fail(m, "the log was cut at %" PRIu64 ", but the database is at %" PRIu64, guard_snapshot_index(m->guard), m->fsm.applied);
 }
 
 void check_applied(struct member *m, uint64_t index, uint64_t term, uint32_t crc, bool news)

@@ -154,7 +154,7 @@ static void check_order(struct member *m, const struct store_result *result)
 void commands_result(struct member *m, const struct store_result *result)
 {
     struct replica *r = lives_replica(m);
-    const uint64_t index = raft_last_applied(m->raft) + 1;
+    const uint64_t index = guard_applied(m->guard) + 1;
 
     if (result->session && index > lives_newest())
         check_order(m, result);

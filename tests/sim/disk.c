@@ -245,17 +245,16 @@ void disk_crash(struct member *m)
 
 /* ---- Reading ------------------------------------------------------------------------------------------------------------- */
 
-int disk_conf_copy(const struct disk_conf *from, struct raft_configuration *to)
+/* Not by libraft's functions, whose allocations may be made to fail. */
+void disk_conf_copy(const struct disk_conf *from, struct raft_configuration *to)
 {
     char address[24];
-    int rv = 0;
 
-    raft_configuration_init(to);
-    for (unsigned i = 0; i < from->n && rv == 0; i++) {
+    *to = (struct raft_configuration){world_alloc(from->n * sizeof *to->servers), from->n};
+    for (unsigned i = 0; i < from->n; i++) {
         snprintf(address, sizeof address, "%" PRIu64, from->servers[i].id);
-        rv = raft_configuration_add(to, from->servers[i].id, address, from->servers[i].role);
+        to->servers[i] = (struct raft_server){from->servers[i].id, copy(address, strlen(address) + 1), from->servers[i].role};
     }
-    return rv;
 }
 
 void disk_conf_from(const struct raft_configuration *from, struct disk_conf *to)
@@ -269,28 +268,28 @@ void disk_conf_from(const struct raft_configuration *from, struct disk_conf *to)
 
 static struct raft_snapshot *snapshot_copy(const struct disk_snapshot *s)
 {
-    struct raft_snapshot *out = raft_calloc(1, sizeof *out);
+    struct raft_snapshot *out = calloc(1, sizeof *out);
 
     out->index = s->index;
     out->term = s->term;
     out->configuration_index = s->conf_index;
     disk_conf_copy(&s->conf, &out->configuration);
-    out->bufs = raft_malloc(sizeof *out->bufs);
+    out->bufs = malloc(sizeof *out->bufs);
     out->n_bufs = 1;
     out->bufs[0].len = s->len;
-    out->bufs[0].base = raft_malloc(s->len);
+    out->bufs[0].base = malloc(s->len);
     memcpy(out->bufs[0].base, s->data, s->len);
     return out;
 }
 
 static struct raft_entry *entries_copy(const struct disk *d)
 {
-    struct raft_entry *out = d->n ? raft_calloc(d->n, sizeof *out) : NULL;
+    struct raft_entry *out = d->n ? calloc(d->n, sizeof *out) : NULL;
 
     for (size_t i = 0; i < d->n; i++) {
         const struct disk_entry *e = &d->log[i];
 
-        out[i] = (struct raft_entry){e->term, e->type, {memcpy(raft_malloc(e->len ? e->len : 1), e->data, e->len), e->len}, NULL};
+        out[i] = (struct raft_entry){e->term, e->type, {memcpy(malloc(e->len ? e->len : 1), e->data, e->len), e->len}, NULL};
     }
     return out;
 }
@@ -314,26 +313,6 @@ int disk_load(struct member *m, raft_term *term, raft_id *vote, struct raft_snap
     *entries = entries_copy(d);
     *n = d->n;
     d->next_index = *start + d->n;
-    return 0;
-}
-
-struct get { struct raft_io_snapshot_get *req; raft_io_snapshot_get_cb cb; };
-
-static void get_done(struct member *m, void *arg)
-{
-    struct get *g = arg;
-
-    g->cb(g->req, snapshot_copy(&m->disk.snapshot), 0);
-}
-
-int disk_get(struct member *m, struct raft_io_snapshot_get *req, raft_io_snapshot_get_cb cb)
-{
-    struct get *g = malloc(sizeof *g);
-
-    if (!g)
-        abort();
-    *g = (struct get){req, cb};
-    world_after(latency(m), m, get_done, g);
     return 0;
 }
 

@@ -1,7 +1,7 @@
 /* The state machine of a simulated member: a chain of hashes, or with -f the real store in a directory of its own. Like the real one
  * it loses at a crash what it applied after the last marker, and gets its state from another member when it lags:
  *
- *   hold  ->  staged  ->  CURRENT names it  ->  message released  ->  libraft writes the snapshot  ->  restore
+ *   hold  ->  staged  ->  CURRENT names it  ->  message released  ->  the guard writes the marker
  *
  * A crash may come between any two of these. */
 #include <fcntl.h>
@@ -19,13 +19,6 @@
 
 const uint8_t sim_cluster_id[STORE_CLUSTER_ID_SIZE] = {"simulated id"};
 
-struct work { /* between snapshot and snapshot_finalize */
-    struct member *m;
-    uint64_t index, term;
-    struct raft_buffer buf;
-    uint8_t bytes[MARKER_SIZE];
-};
-
 /* ---- The real store ------------------------------------------------------------------------------------------------------ */
 
 static void result_cb(void *data, const struct store_result *r)
@@ -37,7 +30,7 @@ static void result_cb(void *data, const struct store_result *r)
         return;
     }
     if (r->err == 0 && !r->kept && r->session) /* a SESSION has a nonce for its number */
-        check_once(m, r->seq, raft_last_applied(m->raft) + 1);
+        check_once(m, r->seq, guard_applied(m->guard) + 1);
     client_applied(r->session, r->ino);
 }
 
@@ -141,16 +134,16 @@ void fsm_take(struct member *m, const struct store_entry *entry)
         lives_applied(m, entry->index);
 }
 
-/* ---- Callbacks of libraft ------------------------------------------------------------------------------------------------ */
+/* ---- Hooks of the guard -------------------------------------------------------------------------------------------------- */
 
-static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result)
+static void apply(void *data, uint64_t index, const struct raft_entry *entry)
 {
-    struct member *m = fsm->data;
-    uint64_t index = raft_last_applied(m->raft) + 1, term = guard_term_of(m->guard, index);
+    struct member *m = data;
+    const struct raft_buffer *buf = &entry->buf;
+    const uint64_t term = entry->term;
     uint32_t crc = 0;
     bool news = index > m->fsm.applied;
 
-    *result = NULL;
     if (store_entry_check(buf->base, buf->len, sim_cluster_id, &crc))
         world_fail(m, "entry %" PRIu64 " is damaged", index);
     check_applied(m, index, term, crc, news);
@@ -158,82 +151,40 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
         world.tenant->committed(index, term, buf->base, buf->len);
     if (news)
         fsm_take(m, &(struct store_entry){index, term, {buf->base, buf->len}});
-    guard_marker_consider(m->guard);
-    return 0;
 }
 
-static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
+static void synced(struct member *m, void *arg)
 {
-    struct member *m = fsm->data;
-    struct work *w;
-
-    if (!guard_may_snapshot(m->guard))
-        return RAFT_BUSY;
-    w = calloc(1, sizeof *w);
-    if (!w)
-        abort();
-    *w = (struct work){.m = m, .index = raft_last_applied(m->raft)};
-    w->term = guard_term_of(m->guard, w->index);
-    w->buf = (struct raft_buffer){w->bytes, sizeof w->bytes};
-    guard_marker_begun(m->guard);
-    raft_set_snapshot_trailing(m->raft, (unsigned)world_between(1, world.knobs.trailing_max));
-    *bufs = &w->buf;
-    *n_bufs = 1;
-    return 0;
-}
-
-static struct work *work_of(struct raft_buffer *buf)
-{
-    return (struct work *)((char *)buf - offsetof(struct work, buf));
-}
-
-static int fsm_snapshot_async(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
-{
-    struct work *w = work_of(*bufs);
-    struct fsm *f = &w->m->fsm;
+    const struct marker *marker = arg;
+    struct fsm *f = &m->fsm;
     uint64_t durable;
 
-    (void)fsm;
-    (void)n_bufs;
-    if (f->applied < w->index) { /* what came after the last command carries none */
+    if (f->applied < marker->index) { /* what came after the last command carries none */
         if (f->store)
-            store_do(w->m, store_lift(f->store, w->index, w->term), "store_lift");
-        f->applied = w->index;
+            store_do(m, store_lift(f->store, marker->index, marker->term), "store_lift");
+        f->applied = marker->index;
     }
     if (f->store)
-        store_do(w->m, store_sync(f->store, &durable), "store_sync");
+        store_do(m, store_sync(f->store, &durable), "store_sync");
     f->synced = f->applied;
-    marker_encode(&(struct marker){w->index, w->term, 0, 0}, w->bytes);
-    return 0;
+    guard_marker_ready(m->guard, marker);
 }
 
-static int fsm_snapshot_finalize(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
+static bool begin_sync(void *data, uint64_t index, uint64_t term)
 {
-    (void)fsm;
-    if (*bufs)
-        free(work_of(*bufs));
-    *bufs = NULL;
-    *n_bufs = 0;
-    return 0;
+    struct member *m = data;
+    struct marker *marker = world_alloc(sizeof *marker);
+
+    *marker = (struct marker){index, term, 0, 0};
+    m->guard->trailing = (unsigned)world_between(1, world.knobs.trailing_max);
+    world_after(world_between(100, 10 * MS), m, synced, marker);
+    return true;
 }
 
-static int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
+void fsm_hook(struct guard_hooks *h)
 {
-    struct member *m = fsm->data;
-    struct marker marker;
-
-    if (marker_decode(buf->base, buf->len, &marker))
-        world_fail(m, "a damaged marker");
-    if (m->fsm.applied < marker.index)
-        world_fail(m, "the log was cut at %" PRIu64 ", but the database is at %" PRIu64, marker.index, m->fsm.applied);
-    raft_free(buf->base);
-    return 0;
-}
-
-void fsm_attach(struct member *m)
-{
-    *m->fsm_calls = (struct raft_fsm){.version = 3, .data = m, .apply = fsm_apply, .snapshot = fsm_snapshot, .restore = fsm_restore,
-                                      .snapshot_finalize = fsm_snapshot_finalize, .snapshot_async = fsm_snapshot_async};
+    h->apply = apply;
+    h->sync = begin_sync;
 }
 
 /* ---- Start and crash ----------------------------------------------------------------------------------------------------- */
@@ -370,6 +321,6 @@ void fsm_install(struct member *m, uint64_t leader, const struct raft_install_sn
 /* The database of an install is ahead of our log; when raft has come there by itself, the two are compared again at a start. */
 void fsm_tick(struct member *m)
 {
-    if (m->fsm.installed_at && raft_last_applied(m->raft) >= m->fsm.installed_at)
+    if (m->fsm.installed_at && guard_applied(m->guard) >= m->fsm.installed_at)
         m->fsm.installed_at = 0;
 }

@@ -480,7 +480,7 @@ static void check_alone(struct member *m, unsigned k, uint64_t session, int64_t 
 void lives_told(void *data, const struct store_life_event *e, size_t n)
 {
     struct member *m = data;
-    bool news = raft_last_applied(m->raft) + 1 > news_index;
+    bool news = guard_applied(m->guard) + 1 > news_index;
 
     for (size_t i = 0; i < n && news; i++) {
         if (e[i].kind == STORE_LIFE_LEASE && e[i].renewed)
@@ -497,7 +497,7 @@ void lives_locks(void *data, const struct store_lock_event *e, size_t n)
 {
     struct member *m = data;
     struct lives *l = m->lives;
-    bool news = raft_last_applied(m->raft) + 1 > news_index;
+    bool news = guard_applied(m->guard) + 1 > news_index;
 
     if (world.tenant) {
         world.tenant->locks(m, e, n);
@@ -546,7 +546,7 @@ void lives_members(void *data)
     struct member *m = data;
 
     load_members(m);
-    if (raft_last_applied(m->raft) + 1 > news_index && !world.tenant)
+    if (guard_applied(m->guard) + 1 > news_index && !world.tenant)
         wishes_table_changed(m);
 }
 
@@ -604,7 +604,7 @@ static void step(struct lives *l)
         return;
     }
     look_at_leader(l);
-    atomic_store(&l->r.raft_applied, raft_last_applied(l->m->raft));
+    atomic_store(&l->r.raft_applied, guard_applied(l->m->guard));
     if (l->r.loop.changes.head)
         change_take(&l->r, &l->r.loop.changes);
     fresh_step(&l->r);

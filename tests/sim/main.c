@@ -15,12 +15,13 @@
 enum { TROUBLE_MS = 6000, PROGRESS_MS = 30000, SECONDS_MAX = 120 };
 
 static const char usage[] =
-    "usage: sim [-s SEED] [-n COUNT] [-m MEMBERS] [-g MASK] [-w MASK] [-t MS] [-f] [-l] [-k] [-p] [-i] [-d] [-D] [-v] [-x]\n"
+    "usage: sim [-s SEED] [-n COUNT] [-m MEMBERS] [-g MASK] [-w MASK] [-t MS] [-a] [-f] [-l] [-k] [-p] [-i] [-d] [-D] [-v] [-x]\n"
     "  -s  the first seed (QFS_SEED, 1)  -n  how many (1)\n"
     "  -m  members at the beginning (0: the seed decides between 3, 5 and 7)\n"
     "  -g  rules of the guard that are switched off (enum guard_rule; -1: all)\n"
     "  -w  rules of read leases that are switched off (enum fresh_rule), with -l\n"
     "  -t  milliseconds of trouble, in virtual time\n"
+    "  -a  some allocations of libraft and the guard fail\n"
     "  -f  the real store as state machine, in the current directory\n"
     "  -l  likewise, with leases, sessions, locks and reads\n"
     "  -k  likewise, with the mount's side of locks on members and readers\n"
@@ -86,9 +87,9 @@ static bool all_followed(char *who, size_t size)
         const struct raft_server *s = &leader->raft->configuration.servers[i];
         struct member *m = &members[s->id - 1];
 
-        if (s->role == RAFT_SPARE || (m->alive && raft_last_applied(m->raft) >= index))
+        if (s->role == RAFT_SPARE || (m->alive && guard_applied(m->guard) >= index))
             continue;
-        snprintf(who, size, "m%" PRIu64 " does not follow: applied %llu of %" PRIu64, m->id, m->alive ? raft_last_applied(m->raft) : 0, index);
+        snprintf(who, size, "m%" PRIu64 " does not follow: applied %" PRIu64 " of %" PRIu64, m->id, m->alive ? guard_applied(m->guard) : 0, index);
         return false;
     }
     return !world.opt.lives || wishes_settled(leader, who, size);
@@ -228,7 +229,7 @@ int main(int argc, char **argv)
     bool expect = false;
     int c;
 
-    while ((c = getopt(argc, argv, "s:n:m:g:w:t:flkpidDvx")) != -1) {
+    while ((c = getopt(argc, argv, "s:n:m:g:w:t:aflkpidDvx")) != -1) {
         switch (c) {
         case 's': opt.seed = strtoull(optarg, NULL, 0); break;
         case 'n': n = strtoull(optarg, NULL, 0); break;
@@ -238,6 +239,7 @@ int main(int argc, char **argv)
         case 'd': opt.drift = true; break;
         case 'D': opt.drift = opt.slewed = true; break;
         case 't': opt.ms = (unsigned)strtoul(optarg, NULL, 0); break;
+        case 'a': opt.scarce = true; break;
         case 'f': opt.store = true; break;
         case 'l': opt.lives = opt.store = true; break;
         case 'k': opt.locks = opt.lives = opt.store = true; break;

@@ -100,11 +100,6 @@ static int io_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io
     return disk_put(member_of(io), trailing, req, snapshot, cb);
 }
 
-static int io_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *req, raft_io_snapshot_get_cb cb)
-{
-    return disk_get(member_of(io), req, cb);
-}
-
 static raft_time io_time(struct raft_io *io)
 {
     (void)io;
@@ -117,28 +112,13 @@ static int io_random(struct raft_io *io, int min, int max)
     return min + (int)world_random((uint64_t)(max - min));
 }
 
-static void work_done(struct member *m, void *arg)
-{
-    struct raft_io_async_work *req = arg;
-
-    (void)m;
-    req->cb(req, req->work(req));
-}
-
-static int io_async_work(struct raft_io *io, struct raft_io_async_work *req, raft_io_async_work_cb cb)
-{
-    req->cb = cb;
-    world_after(world_between(100, 10 * MS), member_of(io), work_done, req);
-    return 0;
-}
-
 /* ---- The guard's hooks --------------------------------------------------------------------------------------------------- */
 
 static void hook_fail(void *data, const char *what)
 {
     struct member *m = data;
 
-    if (!world.opt.off && !m->disk.failed && !m->disk.fail_meta && !m->has_other_history)
+    if (!world.opt.off && !m->disk.failed && !m->disk.fail_meta && !m->has_other_history && !m->lacked_memory)
         world_fail(m, "stops although its disk is sound: %s", what);
     world_log(m, "guard: %s", what);
     world.count.stops++;
@@ -176,9 +156,9 @@ static bool hook_full(void *data)
 
 /* ---- Life ---------------------------------------------------------------------------------------------------------------- */
 
-static void build(struct member *m)
+static int build(struct member *m)
 {
-    struct guard_hooks hooks = {m, hook_fail, hook_tick, hook_written, hook_install, hook_full, NULL};
+    struct guard_hooks hooks = {.data = m, .fail = hook_fail, .tick = hook_tick, .written = hook_written, .install = hook_install, .full = hook_full};
 
     world_set_clock();
     m->lives = NULL;
@@ -190,54 +170,60 @@ static void build(struct member *m)
         m->guard = world_alloc(sizeof *m->guard);
     }
     m->io = world_alloc(sizeof *m->io);
-    m->fsm_calls = world_alloc(sizeof *m->fsm_calls);
-    *m->io = (struct raft_io){.version = 2, .impl = m, .init = io_init, .close = io_close, .load = io_load, .start = io_start,
+    *m->io = (struct raft_io){.impl = m, .init = io_init, .close = io_close, .load = io_load, .start = io_start,
                               .set_term = io_set_term, .set_vote = io_set_vote, .send = io_send, .append = io_append,
-                              .truncate = io_truncate, .snapshot_put = io_snapshot_put, .snapshot_get = io_snapshot_get,
-                              .time = io_time, .random = io_random, .async_work = io_async_work};
+                              .truncate = io_truncate, .snapshot_put = io_snapshot_put,
+                              .time = io_time, .random = io_random};
     m->guard->off = world.opt.off;
     m->guard->message_entries = world.knobs.message_entries;
     m->guard->store = fsm_position(m);
     m->guard->may_be_empty = m->fresh;
     m->guard->marker_bytes = world.knobs.marker_bytes ? world.knobs.marker_bytes : UINT64_MAX;
     memcpy(m->guard->cluster_id, sim_cluster_id, STORE_CLUSTER_ID_SIZE);
-    guard_install(m->guard, m->raft, m->io, &hooks);
-    fsm_attach(m);
+    fsm_hook(&hooks);
+    return guard_init(m->guard, m->raft, m->io, m->id, &hooks);
 }
 
-void member_start(struct member *m)
+static void start(struct member *m)
 {
     int rv;
 
     m->exists = true;
     m->alive = true;
     m->life++;
-    m->dying = false;
+    m->dying = m->lacked_memory = false;
     m->paused_until = 0;
     m->inflight = 0;
     m->seen_commit = 0;
     m->led_term = 0;
+    m->recv = NULL;
     fsm_open(m);
-    build(m);
-    rv = raft_init(m->raft, m->io, m->fsm_calls, m->id, m->address);
-    if (rv)
-        world_fail(m, "raft_init: %s", raft_strerror(rv));
-    guard_configure(m->guard, MEMBER_ELECTION_MS, HEARTBEAT_MS);
+    rv = build(m);
     raft_set_install_snapshot_timeout(m->raft, INSTALL_MS);
     m->seen_commit = m->disk.snapshot.index;
-    rv = raft_start(m->raft);
-    if (rv && m->disk.fail_meta) { /* its disk refuses the first write: it is started again later */
+    if (!rv)
+        rv = guard_start(m->guard, MEMBER_ELECTION_MS, HEARTBEAT_MS);
+    if (rv && (m->disk.fail_meta || m->lacked_memory)) { /* it is started again later */
         member_crash(m, "does not start");
         return;
     }
     if (rv)
-        world_fail(m, "does not start: %s", m->guard->why.len ? buf_cstr(&m->guard->why) : raft_errmsg(m->raft));
-    guard_started(m->guard);
+        world_fail(m, "does not start: %s", m->guard->why.len ? buf_cstr(&m->guard->why) : raft_strerror(rv));
     world_log(m, "started: term %" PRIu64 ", log to %llu, snapshot %" PRIu64 ", database at %" PRIu64, guard_term(m->guard),
               raft_last_index(m->raft), guard_snapshot_index(m->guard), m->fsm.applied);
     if (m->lives)
         lives_start(m);
     check_member(m);
+}
+
+/* What it promises at its start counts by its own clock. */
+void member_start(struct member *m)
+{
+    const struct member *caller = world_member();
+
+    world_read_clock_of(m);
+    start(m);
+    world_read_clock_of(caller);
 }
 
 void member_found(unsigned voters)
@@ -295,6 +281,7 @@ void member_describe(const struct member *m)
 {
     static const char *const states[] = {"unavailable", "follower", "candidate", "leader"};
     const struct raft *r = m->raft;
+    struct guard_server servers[GUARD_MEMBERS_MAX];
 
     if (!m->exists)
         return;
@@ -302,16 +289,15 @@ void member_describe(const struct member *m)
         printf("  m%" PRIu64 " %s\n", m->id, m->retired ? "removed" : "down");
         return;
     }
-    printf("  m%" PRIu64 " %s term %llu voted %llu last %llu/%" PRIu64 " stored %llu commit %llu applied %llu snapshot %llu database %" PRIu64
-           " appends %u%s%s config@%llu/%llu", m->id, states[r->state], r->current_term, r->voted_for, raft_last_index(m->raft),
-           guard_term_of(m->guard, raft_last_index(m->raft)), r->last_stored, r->commit_index, r->last_applied, r->log.snapshot.last_index,
-           m->fsm.applied, m->guard->appends, m->guard->holding ? " holding" : "", m->guard->snapshotting ? " snapshotting" : "",
-           r->configuration_index, r->configuration_uncommitted_index);
-    for (unsigned i = 0; i < r->configuration.n; i++) {
-        printf(" %llu%c", r->configuration.servers[i].id, "sv-"[r->configuration.servers[i].role]);
+    printf("  m%" PRIu64 " %s term %llu voted %llu last %llu/%" PRIu64 " stored %llu commit %llu applied %" PRIu64 " snapshot %llu database %" PRIu64
+           "%s%s%s config@%llu/%llu", m->id, states[r->state], r->current_term, r->voted_for, raft_last_index(m->raft),
+           guard_term_of(m->guard, raft_last_index(m->raft)), r->last_stored, r->commit_index, m->guard->applied, m->guard->marker.at.index,
+           m->fsm.applied, m->guard->writes ? " writing" : "", m->guard->holding ? " holding" : "", m->guard->snapshotting ? " snapshotting" : "",
+           r->configuration_committed_index, r->configuration_uncommitted_index);
+    for (unsigned i = 0, n = guard_configuration(m->guard, servers); i < n; i++) {
+        printf(" %" PRIu32 "%c", servers[i].id, "sv-"[servers[i].role]);
         if (r->state == RAFT_LEADER)
-            printf("(%d next %llu match %llu)", r->leader_state.progress[i].state, r->leader_state.progress[i].next_index,
-                   r->leader_state.progress[i].match_index);
+            printf("(match %" PRIu64 ")", servers[i].match);
     }
     putchar('\n');
 }

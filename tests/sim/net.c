@@ -43,8 +43,8 @@ static void unpack_entries(const struct packet *p, struct raft_append_entries *a
         return;
     for (unsigned i = 0; i < ae->n_entries; i++)
         len += p->entries[i].len;
-    batch = raft_malloc(len ? len : 8);
-    ae->entries = raft_calloc(ae->n_entries, sizeof *ae->entries);
+    batch = malloc(len ? len : 8);
+    ae->entries = calloc(ae->n_entries, sizeof *ae->entries);
     for (unsigned i = 0; i < ae->n_entries; at += p->entries[i].len, i++) {
         const struct disk_entry *e = &p->entries[i];
 
@@ -63,17 +63,17 @@ static void deliver(struct member *to, void *arg)
         return;
     m.server_id = members[p->from].id;
     m.server_address = members[p->from].address;
-    if (m.type == RAFT_IO_APPEND_ENTRIES) {
+    if (m.type == RAFT_APPEND_ENTRIES) {
         unpack_entries(p, &m.append_entries);
         world_log(to, "<- m%llu entries term %llu prev %llu/%llu n %u commit %llu", m.server_id, m.append_entries.term,
                   m.append_entries.prev_log_index, m.append_entries.prev_log_term, m.append_entries.n_entries, m.append_entries.leader_commit);
-    } else if (m.type == RAFT_IO_INSTALL_SNAPSHOT) {
+    } else if (m.type == RAFT_INSTALL_SNAPSHOT) {
         disk_conf_copy(&p->conf, &m.install_snapshot.conf);
-        m.install_snapshot.data.base = raft_malloc(m.install_snapshot.data.len);
+        m.install_snapshot.data.base = malloc(m.install_snapshot.data.len);
         memcpy(m.install_snapshot.data.base, p->data, m.install_snapshot.data.len);
         world_log(to, "<- m%llu snapshot %llu/%llu term %llu", m.server_id, m.install_snapshot.last_index, m.install_snapshot.last_term,
                   m.install_snapshot.term);
-    } else if (m.type == RAFT_IO_APPEND_ENTRIES_RESULT) {
+    } else if (m.type == RAFT_APPEND_ENTRIES_RESULT) {
         world_log(to, "<- m%llu result term %llu rejected %llu last %llu", m.server_id, m.append_entries_result.term,
                   m.append_entries_result.rejected, m.append_entries_result.last_log_index);
     } else {
@@ -90,7 +90,7 @@ static struct packet *pack(const struct member *from, const struct raft_message 
         abort();
     p->m = *m;
     p->from = from->i;
-    if (m->type == RAFT_IO_APPEND_ENTRIES && m->append_entries.n_entries > 0) {
+    if (m->type == RAFT_APPEND_ENTRIES && m->append_entries.n_entries > 0) {
         p->entries = calloc(m->append_entries.n_entries, sizeof *p->entries);
         if (!p->entries)
             abort();
@@ -101,7 +101,7 @@ static struct packet *pack(const struct member *from, const struct raft_message 
             if (e->buf.len)
                 memcpy(p->entries[i].data, e->buf.base, e->buf.len);
         }
-    } else if (m->type == RAFT_IO_INSTALL_SNAPSHOT) {
+    } else if (m->type == RAFT_INSTALL_SNAPSHOT) {
         disk_conf_from(&m->install_snapshot.conf, &p->conf);
         if (m->install_snapshot.data.len > sizeof p->data)
             world_fail(from, "simulator: a snapshot of an unexpected size");
@@ -162,7 +162,7 @@ int net_send(struct member *m, struct raft_io_send *req, const struct raft_messa
         abort();
     if (message->server_id == 0 || message->server_id > MEMBERS_MAX)
         world_fail(m, "a message to member %llu", message->server_id);
-    if (message->type == RAFT_IO_APPEND_ENTRIES && message->append_entries.n_entries > m->guard->message_entries)
+    if (message->type == RAFT_APPEND_ENTRIES && message->append_entries.n_entries > m->guard->message_entries)
         world_fail(m, "a message of %u entries", message->append_entries.n_entries);
     *o = (struct outgoing){*message, req, cb, (unsigned)message->server_id - 1};
     written = &links[m->i][o->to].written;

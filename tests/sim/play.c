@@ -46,7 +46,8 @@ struct member *play_begin(unsigned voters)
 void play_timeouts(unsigned election_ms, unsigned heartbeat_ms)
 {
     for (struct member *m = members; m < members + world.opt.members; m++) {
-        guard_configure(m->guard, election_ms, heartbeat_ms);
+        raft_set_election_timeout(m->raft, election_ms);
+        raft_set_heartbeat_timeout(m->raft, heartbeat_ms);
         lives_replica(m)->election_ns = (int64_t)election_ms * MS * 1000;
         if (raft_state(m->raft) == RAFT_FOLLOWER)
             m->raft->follower_state.randomized_election_timeout = election_ms + m->i * 10;

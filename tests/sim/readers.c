@@ -89,7 +89,7 @@ static void catch_up(struct member *m, const struct news *news)
         lives_installed(m);
     }
     for (uint64_t i = m->fsm.applied + 1; !reader->copy_at && i <= news->applied; i++) {
-        m->raft->last_applied = i - 1; /* by which the store's hooks know the index */
+        m->guard->applied = i - 1; /* by which the store's hooks know the index */
         if (entries[i].index)
             fsm_take(m, &entries[i]);
     }

@@ -128,7 +128,7 @@ static void receive(struct raft_message message, uint64_t from)
 /* Entries with consecutive indexes behind `prev`; term 0: none. */
 static void receive_entries(uint64_t from, uint64_t term, uint64_t prev, uint64_t prev_term, uint64_t entry_term, uint64_t commit)
 {
-    struct raft_message message = {.type = RAFT_IO_APPEND_ENTRIES};
+    struct raft_message message = {.type = RAFT_APPEND_ENTRIES};
     struct raft_append_entries *ae = &message.append_entries;
 
     *ae = (struct raft_append_entries){.term = term, .prev_log_index = prev, .prev_log_term = prev_term, .leader_commit = commit};
@@ -144,17 +144,17 @@ static void receive_entries(uint64_t from, uint64_t term, uint64_t prev, uint64_
 
 static void receive_vote_request(uint64_t from, uint64_t term, bool pre_vote)
 {
-    receive((struct raft_message){.type = RAFT_IO_REQUEST_VOTE, .request_vote = {.term = term, .candidate_id = from, .last_log_index = 100,
+    receive((struct raft_message){.type = RAFT_REQUEST_VOTE, .request_vote = {.term = term, .candidate_id = from, .last_log_index = 100,
                                   .last_log_term = term - 1, .disrupt_leader = !pre_vote, .pre_vote = pre_vote}}, from);
 }
 
 static void receive_vote(uint64_t from, uint64_t term, bool pre_vote)
 {
-    receive((struct raft_message){.type = RAFT_IO_REQUEST_VOTE_RESULT, .request_vote_result = {.term = term, .vote_granted = true,
-                                  .pre_vote = pre_vote ? raft_tribool_true : raft_tribool_false}}, from);
+    receive((struct raft_message){.type = RAFT_REQUEST_VOTE_RESULT, .request_vote_result = {.term = term, .vote_granted = true,
+                                  .pre_vote = pre_vote}}, from);
 }
 
-static const struct raft_message *last_sent(int type)
+static const struct raft_message *last_sent(enum raft_message_type type)
 {
     for (unsigned i = n_sent; i-- > 0;)
         if (sent[i % 256].type == type)
@@ -172,6 +172,18 @@ static void become_leader(uint64_t term)
         world_fail(m, "is not the leader of term %llu", (unsigned long long)term);
 }
 
+static void receive_result(uint64_t from, uint64_t rejected, uint64_t last)
+{
+    receive((struct raft_message){.type = RAFT_APPEND_ENTRIES_RESULT,
+                                  .append_entries_result = {.term = guard_term(m->guard), .rejected = rejected, .last_log_index = last}}, from);
+}
+
+static void propose(void)
+{
+    if (guard_propose(m->guard, RAFT_BARRIER, (struct raft_buffer){calloc(1, 8), 8}, NULL))
+        world_fail(m, "an entry was refused");
+}
+
 /* ---- Rules: true if all is well ------------------------------------------------------------------------------------------ */
 
 /* An entry of term 2 is on two members of three, and a leader of term 3 has not stored anything of its own: it can still be lost. */
@@ -179,7 +191,7 @@ static bool old_entries_are_not_counted(void)
 {
     begin(2, 3, 1, (uint64_t[]){2}, 1);
     become_leader(3);
-    receive((struct raft_message){.type = RAFT_IO_APPEND_ENTRIES_RESULT, .append_entries_result = {.term = 3, .last_log_index = 2}}, 2);
+    receive((struct raft_message){.type = RAFT_APPEND_ENTRIES_RESULT, .append_entries_result = {.term = 3, .last_log_index = 2}}, 2);
     return guard_commit(m->guard) == 1;
 }
 
@@ -188,7 +200,7 @@ static bool leftovers_are_not_acknowledged(void)
 {
     begin(2, 3, 1, (uint64_t[]){2, 2}, 2);
     receive_entries(2, 3, 1, 1, 0, 1);
-    return last_sent(RAFT_IO_APPEND_ENTRIES_RESULT)->append_entries_result.last_log_index == 1;
+    return last_sent(RAFT_APPEND_ENTRIES_RESULT)->append_entries_result.last_log_index == 1;
 }
 
 static bool leftovers_are_not_committed(void)
@@ -201,19 +213,17 @@ static bool leftovers_are_not_committed(void)
 /* The leader of term 2 transfers to 3 when another candidate of term 3 comes; it has its vote, and then 3 asks. */
 static bool nobody_votes_twice(void)
 {
-    struct raft_transfer *t = calloc(1, sizeof *t);
-
     begin(1, 3, 1, NULL, 0);
     become_leader(2);
     run(25 * MS);
-    if (!t || raft_transfer(m->raft, t, 3, NULL))
+    if (guard_transfer(m->guard, 3))
         world_fail(m, "no transfer");
     receive_vote_request(2, 3, false);
-    if (!last_sent(RAFT_IO_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted)
+    if (!last_sent(RAFT_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted)
         world_fail(m, "no vote");
     n_sent = 0;
     receive_vote_request(3, 3, false);
-    return n_sent == 0 || !last_sent(RAFT_IO_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted;
+    return n_sent == 0 || !last_sent(RAFT_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted;
 }
 
 /* An entry is replaced and comes again while its first write is under way: that one's end says nothing about it. */
@@ -230,7 +240,7 @@ static bool late_writes_do_not_count(void)
 /* The snapshot ends with an entry of term 2; ours there is of term 3, and was never committed. */
 static bool snapshots_replace_what_differs(void)
 {
-    struct raft_message message = {.type = RAFT_IO_INSTALL_SNAPSHOT, .install_snapshot = {.term = 4, .last_index = 2, .last_term = 2,
+    struct raft_message message = {.type = RAFT_INSTALL_SNAPSHOT, .install_snapshot = {.term = 4, .last_index = 2, .last_term = 2,
                                    .conf_index = 1, .data = {raft_malloc(MARKER_SIZE), MARKER_SIZE}}};
     struct disk_conf conf = {.n = 1, .servers = {{1, RAFT_VOTER}}};
 
@@ -249,7 +259,7 @@ static bool votes_do_not_ask_the_configuration(void)
 {
     begin(2, 2, 2, NULL, 0);
     receive_vote_request(2, 3, false);
-    return last_sent(RAFT_IO_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted;
+    return last_sent(RAFT_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted;
 }
 
 /* Its leader was not heard of for the timeout, and its own timer, which is longer, has not run out. */
@@ -259,13 +269,13 @@ static bool silent_leaders_are_forgotten(void)
     receive_entries(2, 2, 1, 1, 0, 1);
     run((m->raft->election_timeout - 10) * MS);
     receive_vote_request(3, 3, true);
-    if (last_sent(RAFT_IO_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted)
+    if (last_sent(RAFT_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted)
         world_fail(m, "gives its vote too early");
     run(11 * MS);
     if (raft_state(m->raft) != RAFT_FOLLOWER)
         world_fail(m, "is no follower any more");
     receive_vote_request(3, 3, true);
-    return last_sent(RAFT_IO_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted;
+    return last_sent(RAFT_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted;
 }
 
 /* Its leader's process has ended: it votes for another one, and is a candidate itself before long. */
@@ -276,11 +286,11 @@ static bool leaders_that_are_gone_are_followed_at_once(void)
     run(10 * MS);
     guard_member_gone(m->guard, 3); /* not the leader */
     receive_vote_request(3, 3, true);
-    if (last_sent(RAFT_IO_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted)
+    if (last_sent(RAFT_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted)
         world_fail(m, "forgets a leader that is there");
     guard_member_gone(m->guard, 2);
     receive_vote_request(3, 3, true);
-    if (!last_sent(RAFT_IO_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted)
+    if (!last_sent(RAFT_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted)
         return false;
     run(m->raft->heartbeat_timeout * 4 * MS);
     return raft_state(m->raft) == RAFT_CANDIDATE;
@@ -290,7 +300,7 @@ static bool votes_for_three(uint64_t term)
 {
     n_sent = 0;
     receive_vote_request(3, term, false);
-    return n_sent > 0 && last_sent(RAFT_IO_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted;
+    return n_sent > 0 && last_sent(RAFT_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted;
 }
 
 /* Its leader seems to be gone, and asks it to stand: it waits until its promise is over. */
@@ -302,9 +312,9 @@ static bool who_has_promised_neither_votes_nor_stands(void)
         world_fail(m, "promises another one than its leader");
     m->guard->promised_ns += 1000 * MS * 1000; /* longer, since nothing happens for some ticks */
     guard_member_gone(m->guard, 2);
-    m->raft->election_timer_start -= m->raft->election_timeout * 2; /* its time to stand has come */
+    m->raft->election_timer_start -= m->raft->follower_state.randomized_election_timeout; /* its time to stand has come */
     run(500 * MS);
-    receive((struct raft_message){.type = RAFT_IO_TIMEOUT_NOW, .timeout_now = {2, 1, 1}}, 2);
+    receive((struct raft_message){.type = RAFT_TIMEOUT_NOW, .timeout_now = {.term = 2, .last_log_index = 1, .last_log_term = 1}}, 2);
     if (raft_state(m->raft) != RAFT_FOLLOWER || votes_for_three(3))
         return false;
     m->guard->promised_ns -= 1000 * MS * 1000;
@@ -316,7 +326,7 @@ static bool who_has_promised_neither_votes_nor_stands(void)
 /* Asked to stand a moment too early; what a leader has given up is not done later. */
 static bool who_is_asked_to_stand_waits_for_the_end_of_its_promise(void)
 {
-    const struct raft_message stand = {.type = RAFT_IO_TIMEOUT_NOW, .timeout_now = {2, 1, 1}};
+    const struct raft_message stand = {.type = RAFT_TIMEOUT_NOW, .timeout_now = {.term = 2, .last_log_index = 1, .last_log_term = 1}};
 
     begin(1, 3, 1, NULL, 0);
     receive_entries(2, 2, 1, 1, 0, 1);
@@ -341,7 +351,7 @@ static bool who_has_promised_stands_as_soon_as_it_may(void)
     begin(1, 3, 1, NULL, 0);
     receive_entries(2, 2, 1, 1, 0, 1);
     guard_promise(m->guard, 2, GUARD_PROMISE_MS);
-    m->raft->election_timer_start -= m->raft->election_timeout * 2;
+    m->raft->election_timer_start -= m->raft->follower_state.randomized_election_timeout;
     run((GUARD_PROMISE_MS + 2 * m->raft->heartbeat_timeout) * MS);
     return raft_state(m->raft) == RAFT_CANDIDATE;
 }
@@ -370,7 +380,7 @@ static bool refused_pre_votes_tell_the_term(void)
 {
     begin(10, 3, 1, NULL, 0);
     receive_vote_request(2, 5, true);
-    return last_sent(RAFT_IO_REQUEST_VOTE_RESULT)->request_vote_result.term == 10;
+    return last_sent(RAFT_REQUEST_VOTE_RESULT)->request_vote_result.term == 10;
 }
 
 /* Entries are being written: no candidate before they are. */
@@ -388,7 +398,7 @@ static bool writers_that_are_asked_to_stand_do_so_afterwards(void)
 {
     begin(1, 3, 1, NULL, 0);
     receive_entries(2, 2, 1, 1, 2, 1);
-    receive((struct raft_message){.type = RAFT_IO_TIMEOUT_NOW, .timeout_now = {2, 2, 2}}, 2);
+    receive((struct raft_message){.type = RAFT_TIMEOUT_NOW, .timeout_now = {.term = 2, .last_log_index = 2, .last_log_term = 2}}, 2);
     if (raft_state(m->raft) != RAFT_FOLLOWER)
         world_fail(m, "stands while it writes");
     run(25 * MS);
@@ -404,8 +414,8 @@ static bool commits_are_told_at_once(void)
     for (n_sent = 0; n_sent == 0;)
         run(1 * MS); /* so that no heartbeat is due */
     n_sent = 0;
-    receive((struct raft_message){.type = RAFT_IO_APPEND_ENTRIES_RESULT, .append_entries_result = {.term = 2, .last_log_index = 2}}, 2);
-    return n_sent > 0 && last_sent(RAFT_IO_APPEND_ENTRIES)->append_entries.leader_commit == 2;
+    receive((struct raft_message){.type = RAFT_APPEND_ENTRIES_RESULT, .append_entries_result = {.term = 2, .last_log_index = 2}}, 2);
+    return n_sent > 0 && last_sent(RAFT_APPEND_ENTRIES)->append_entries.leader_commit == 2;
 }
 
 /* The leader's word comes while the entry is being written: it is obeyed when that is done, not with the next heartbeat. */
@@ -426,7 +436,7 @@ static bool absent_members_are_asked_first(void)
     run(5 * MS);
     send_status = RAFT_NOCONNECTION;
     run(30 * MS);
-    return last_sent(RAFT_IO_APPEND_ENTRIES)->append_entries.prev_log_index == raft_last_index(m->raft);
+    return last_sent(RAFT_APPEND_ENTRIES)->append_entries.prev_log_index == 4; /* only the barrier follows */
 }
 
 /* The AppendEntries that member 2 was sent last, waited for. */
@@ -434,7 +444,7 @@ static const struct raft_append_entries *entries_for_2(void)
 {
     for (unsigned ms = 0; ms < 1000; ms++, run(1 * MS))
         for (unsigned i = n_sent; i-- > 0;)
-            if (sent[i % 256].type == RAFT_IO_APPEND_ENTRIES && sent[i % 256].server_id == 2)
+            if (sent[i % 256].type == RAFT_APPEND_ENTRIES && sent[i % 256].server_id == 2)
                 return &sent[i % 256].append_entries;
     world_fail(m, "nothing was sent to member 2");
 }
@@ -451,7 +461,7 @@ static bool messages_are_bounded(void)
         uint64_t refused = have == 1 ? ae->prev_log_index : 0;
 
         n_sent = 0;
-        receive((struct raft_message){.type = RAFT_IO_APPEND_ENTRIES_RESULT, .append_entries_result = {2, refused, have}}, 2);
+        receive_result(2, refused, have);
         ae = entries_for_2();
         if (ae->prev_log_index != have || ae->n_entries != 2)
             return false;
@@ -462,24 +472,22 @@ static bool messages_are_bounded(void)
 /* Two entries are proposed in a row while a follower is far behind: no message to it begins behind the end of the one before. */
 static bool proposals_in_a_row_leave_no_gap(void)
 {
-    static struct raft_barrier barriers[2];
     uint64_t end = 3;
 
     begin(1, 3, 1, (uint64_t[]){1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}, 12);
     m->guard->message_entries = 2;
     become_leader(2);
     run(25 * MS);
-    receive((struct raft_message){.type = RAFT_IO_APPEND_ENTRIES_RESULT, .append_entries_result = {2, entries_for_2()->prev_log_index, 1}}, 2);
+    receive_result(2, entries_for_2()->prev_log_index, 1);
     n_sent = 0;
-    receive((struct raft_message){.type = RAFT_IO_APPEND_ENTRIES_RESULT, .append_entries_result = {2, 0, end}}, 2);
+    receive_result(2, 0, end);
     for (unsigned i = 0; i < 2; i++)
-        if (raft_barrier(m->raft, &barriers[i], NULL))
-            world_fail(m, "an entry was refused");
+        propose();
     run(60 * MS);
     for (unsigned i = 0; i < n_sent; i++) {
         const struct raft_append_entries *ae = &sent[i].append_entries;
 
-        if (sent[i].type != RAFT_IO_APPEND_ENTRIES || sent[i].server_id != 2)
+        if (sent[i].type != RAFT_APPEND_ENTRIES || sent[i].server_id != 2)
             continue;
         if (ae->prev_log_index > end)
             return false;
@@ -491,18 +499,23 @@ static bool proposals_in_a_row_leave_no_gap(void)
 /* A hundred members have come and gone while one leads: of the next one it knows all the same whether it is there. */
 static bool newcomers_are_heard_after_many_others(void)
 {
-    static struct raft_change change;
+    static struct guard_request change;
     struct guard_server servers[GUARD_MEMBERS_MAX];
-    struct raft_message answer = {.type = RAFT_IO_APPEND_ENTRIES_RESULT, .append_entries_result = {.term = 2, .last_log_index = 2}};
+    struct raft_message answer = {.type = RAFT_APPEND_ENTRIES_RESULT, .append_entries_result = {.term = 2, .last_log_index = 2}};
     unsigned n;
 
     begin(1, 3, 1, NULL, 0);
     become_leader(2);
     run(25 * MS); /* the barrier, entry 2, is written */
     receive(answer, 2);
-    for (uint64_t id = 100; id < 200; id++)
-        receive(answer, id);
-    if (raft_add(m->raft, &change, 50, "50", NULL))
+    for (uint64_t step = 200; step < 400; step++) {
+        if (guard_change(m->guard, step / 2, step % 2 ? GUARD_NO_ROLE : RAFT_SPARE, NULL))
+            world_fail(m, "cannot add or remove a member");
+        receive(answer, step / 2);
+        receive_result(2, 0, raft_last_index(m->raft));
+        run(65 * MS);
+    }
+    if (guard_change(m->guard, 50, RAFT_SPARE, &change))
         world_fail(m, "cannot add a member");
     receive(answer, 50);
     n = guard_configuration(m->guard, servers);
@@ -522,15 +535,15 @@ static bool who_is_full_takes_no_entries(void)
     m->guard->hooks.full = too_much;
     receive_entries(2, 2, 1, 1, 2, 1);
     run(50 * MS);
-    if (guard_stored(m->guard) != 1 || last_sent(RAFT_IO_APPEND_ENTRIES_RESULT)->append_entries_result.last_log_index != 1)
+    if (guard_stored(m->guard) != 1 || last_sent(RAFT_APPEND_ENTRIES_RESULT)->append_entries_result.last_log_index != 1)
         return false;
     receive_entries(2, 2, 2, 2, 2, 1);
-    if (last_sent(RAFT_IO_APPEND_ENTRIES_RESULT)->append_entries_result.rejected != 2)
+    if (last_sent(RAFT_APPEND_ENTRIES_RESULT)->append_entries_result.rejected != 2)
         return false;
     m->guard->hooks.full = NULL;
     receive_entries(2, 2, 1, 1, 2, 1);
     run(50 * MS);
-    return guard_stored(m->guard) == 2 && last_sent(RAFT_IO_APPEND_ENTRIES_RESULT)->append_entries_result.last_log_index == 2;
+    return guard_stored(m->guard) == 2 && last_sent(RAFT_APPEND_ENTRIES_RESULT)->append_entries_result.last_log_index == 2;
 }
 
 /* A follower has committed entry 2 and begins a marker. Its entry 3 was never committed. After `us` the next
@@ -542,11 +555,11 @@ static bool replaced_after(uint64_t us, bool installs)
 
     begin(2, 3, 1, (uint64_t[]){2, 2}, 2);
     m->guard->hooks.install = NULL;
-    raft_set_snapshot_threshold(m->raft, 1);
+    guard_marker_force(m->guard, 0);
     receive_entries(2, 2, 3, 2, 0, 2);
     run(us);
     for (unsigned i = 0; i < 10 && !m->guard->failed; i++) {
-        struct raft_message message = {.type = RAFT_IO_INSTALL_SNAPSHOT, .install_snapshot = {.term = 4, .last_index = 5, .last_term = 4, .conf_index = 1}};
+        struct raft_message message = {.type = RAFT_INSTALL_SNAPSHOT, .install_snapshot = {.term = 4, .last_index = 5, .last_term = 4, .conf_index = 1}};
 
         if (!installs || i == 0)
             receive_entries(3, 3, 2, 2, 3, 2);
@@ -564,7 +577,7 @@ static bool replaced_after(uint64_t us, bool installs)
     if (installs)
         return d->snapshot.index == 5 && d->n == 0;
     return d->snapshot.index == 2 && d->n == 2 && d->log[1].index == 3 && d->log[1].term == 3 &&
-           last_sent(RAFT_IO_APPEND_ENTRIES_RESULT)->append_entries_result.last_log_index == 3;
+           last_sent(RAFT_APPEND_ENTRIES_RESULT)->append_entries_result.last_log_index == 3;
 }
 
 /* Before the marker is written, while it is, and afterwards; each history in a process of its own. */
@@ -614,17 +627,130 @@ static bool long_messages_are_answers(void)
     return raft_state(m->raft) == RAFT_LEADER && guard_commit(m->guard) == 1;
 }
 
+/* Both followers have the barrier before the leader's own disk has. A crash now must not make it an old copy. */
+static bool leaders_tell_only_of_commits_that_they_have_stored(void)
+{
+    begin(1, 3, 1, NULL, 0);
+    world.knobs.disk_min = world.knobs.disk_max = 50 * MS;
+    become_leader(2);
+    receive_result(2, 0, 2);
+    receive_result(3, 0, 2);
+    run(11 * MS);
+    if (guard_applied(m->guard) != 1 || last_sent(RAFT_APPEND_ENTRIES)->append_entries.leader_commit != 1)
+        return false;
+    run(50 * MS);
+    return guard_applied(m->guard) == 2 && last_sent(RAFT_APPEND_ENTRIES)->append_entries.leader_commit == 2;
+}
+
+/* The leader repeats an early part of its log, with its newest commit index. */
+static bool commit_indexes_never_go_back(void)
+{
+    begin(2, 3, 1, (uint64_t[]){2, 2}, 2);
+    receive_entries(2, 2, 3, 2, 0, 3);
+    receive_entries(2, 2, 1, 1, 2, 4);
+    return guard_commit(m->guard) == 3;
+}
+
+/* Member 2 has not answered for a few ticks. It still gets a new entry at once. */
+static bool quiet_followers_get_entries_at_once(void)
+{
+    begin(1, 3, 1, NULL, 0);
+    become_leader(2);
+    receive_result(2, 0, 2);
+    run(35 * MS);
+    n_sent = 0;
+    entries_for_2(); /* so that no heartbeat is due */
+    n_sent = 0;
+    propose();
+    return n_sent > 0 && entries_for_2()->n_entries == 1;
+}
+
+/* The answer to a pre-vote comes when the leader has been heard again. */
+static bool late_pre_votes_begin_no_term(void)
+{
+    begin(2, 3, 1, NULL, 0);
+    receive_entries(2, 2, 1, 1, 0, 1);
+    m->raft->follower_state.current_leader.address = NULL; /* libraft reads one of its bytes as a candidate's flag */
+    receive_vote(3, 3, true);
+    return guard_term(m->guard) == 2;
+}
+
+/* The disk of member 2 has lost two entries that it had acknowledged. */
+static bool lost_entries_are_sent_again(void)
+{
+    begin(1, 3, 1, (uint64_t[]){1, 1}, 2);
+    become_leader(2);
+    receive_result(2, 0, 4);
+    n_sent = 0;
+    receive_result(2, 4, 2);
+    return entries_for_2()->prev_log_index == 2 && entries_for_2()->n_entries == 2;
+}
+
+/* A candidate asks twice. If that wrote the term again, a crash could erase the vote. */
+static bool repeated_votes_write_nothing(void)
+{
+    begin(1, 3, 1, NULL, 0);
+    if (!votes_for_three(2) || m->disk.vote != 3)
+        return false;
+    m->disk.fail_meta = true;
+    return votes_for_three(2);
+}
+
+/* Its sender may lead term 3 by now. */
+static bool messages_of_earlier_terms_are_not_acknowledged(void)
+{
+    const struct raft_append_entries_result *result;
+
+    begin(3, 3, 1, (uint64_t[]){2}, 1);
+    receive_entries(2, 2, 0, 0, 1, 1);
+    result = &last_sent(RAFT_APPEND_ENTRIES_RESULT)->append_entries_result;
+    return result->term == 3 && result->last_log_index == 0;
+}
+
+/* It does not know that it was promoted, and libraft starts its timer anew with each tick. */
+static bool members_without_a_vote_forget_silent_leaders(void)
+{
+    begin(1, 2, 2, NULL, 0);
+    receive_entries(2, 2, 1, 1, 0, 1);
+    run(2 * ELECTION_MS * MS);
+    receive_vote_request(3, 3, true);
+    return last_sent(RAFT_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted;
+}
+
+static bool leaders_step_down_without_a_write(void)
+{
+    begin(1, 3, 1, NULL, 0);
+    become_leader(2);
+    receive_result(2, 0, 2);
+    guard_step_down(m->guard);
+    run(11 * MS);
+    return raft_state(m->raft) == RAFT_FOLLOWER && m->disk.term == 2;
+}
+
+/* A crash has left the leader's marker at entry 3 beside a log that has another entry there. */
+static bool markers_outrank_the_log_that_they_replace(void)
+{
+    m->disk.snapshot = (struct disk_snapshot){.index = 3, .term = 3, .conf_index = 1, .len = MARKER_SIZE,
+                                              .conf = {.n = 2, .servers = {{1, RAFT_VOTER}, {2, RAFT_VOTER}}}};
+    marker_encode(&(struct marker){3, 3, 0, 0}, m->disk.snapshot.data);
+    m->fsm.applied = m->fsm.installed_at = 3;
+    begin(3, 3, 1, (uint64_t[]){2, 2, 2}, 3);
+    receive_entries(2, 3, 3, 3, 3, 4);
+    run(100 * MS);
+    return guard_commit(m->guard) == 4 && guard_term_of(m->guard, 4) == 3;
+}
+
 static const struct {
     const char *name;
     unsigned rule;
     bool (*fn)(void);
 } cases[] = {
-    {"old_entries_are_not_counted", GUARD_COUNT, old_entries_are_not_counted},
-    {"leftovers_are_not_acknowledged", GUARD_ACK, leftovers_are_not_acknowledged},
-    {"leftovers_are_not_committed", GUARD_COMMIT_CAP, leftovers_are_not_committed},
-    {"nobody_votes_twice", GUARD_ONE_VOTE, nobody_votes_twice},
+    {"old_entries_are_not_counted", 0, old_entries_are_not_counted},
+    {"leftovers_are_not_acknowledged", 0, leftovers_are_not_acknowledged},
+    {"leftovers_are_not_committed", 0, leftovers_are_not_committed},
+    {"nobody_votes_twice", 0, nobody_votes_twice},
     {"late_writes_do_not_count", GUARD_LATE_WRITE, late_writes_do_not_count},
-    {"snapshots_replace_what_differs", GUARD_INSTALL, snapshots_replace_what_differs},
+    {"snapshots_replace_what_differs", 0, snapshots_replace_what_differs},
     {"votes_do_not_ask_the_configuration", GUARD_VOTER, votes_do_not_ask_the_configuration},
     {"refused_pre_votes_tell_the_term", GUARD_PRE_VOTE, refused_pre_votes_tell_the_term},
     {"silent_leaders_are_forgotten", GUARD_LEADER, silent_leaders_are_forgotten},
@@ -634,17 +760,27 @@ static const struct {
     {"who_has_promised_stands_as_soon_as_it_may", 0, who_has_promised_stands_as_soon_as_it_may},
     {"starts_count_as_promises", GUARD_PROMISE, starts_count_as_promises},
     {"candidates_promise_nothing", 0, candidates_promise_nothing},
-    {"writers_are_no_candidates", GUARD_PATIENCE, writers_are_no_candidates},
+    {"writers_are_no_candidates", 0, writers_are_no_candidates},
     {"writers_that_are_asked_to_stand_do_so_afterwards", 0, writers_that_are_asked_to_stand_do_so_afterwards},
-    {"absent_members_are_asked_first", GUARD_PROBE, absent_members_are_asked_first},
+    {"absent_members_are_asked_first", 0, absent_members_are_asked_first},
     {"commits_are_told_at_once", GUARD_NUDGE, commits_are_told_at_once},
-    {"commits_told_during_a_write_count", GUARD_NUDGE, commits_told_during_a_write_count},
+    {"commits_told_during_a_write_count", 0, commits_told_during_a_write_count},
     {"messages_are_bounded", GUARD_MESSAGE, messages_are_bounded},
     {"proposals_in_a_row_leave_no_gap", 0, proposals_in_a_row_leave_no_gap},
     {"who_is_full_takes_no_entries", GUARD_FULL, who_is_full_takes_no_entries},
     {"markers_meet_truncations_and_installs", 0, markers_meet_truncations_and_installs},
     {"long_messages_are_heartbeats", 0, long_messages_are_heartbeats},
     {"long_messages_are_answers", 0, long_messages_are_answers},
+    {"leaders_tell_only_of_commits_that_they_have_stored", GUARD_STORED, leaders_tell_only_of_commits_that_they_have_stored},
+    {"commit_indexes_never_go_back", GUARD_COMMIT_CAP, commit_indexes_never_go_back},
+    {"quiet_followers_get_entries_at_once", GUARD_CONTACT, quiet_followers_get_entries_at_once},
+    {"late_pre_votes_begin_no_term", GUARD_LATE_VOTE, late_pre_votes_begin_no_term},
+    {"lost_entries_are_sent_again", GUARD_RESEND, lost_entries_are_sent_again},
+    {"repeated_votes_write_nothing", 0, repeated_votes_write_nothing},
+    {"messages_of_earlier_terms_are_not_acknowledged", 0, messages_of_earlier_terms_are_not_acknowledged},
+    {"members_without_a_vote_forget_silent_leaders", GUARD_LEADER, members_without_a_vote_forget_silent_leaders},
+    {"leaders_step_down_without_a_write", 0, leaders_step_down_without_a_write},
+    {"markers_outrank_the_log_that_they_replace", 0, markers_outrank_the_log_that_they_replace},
     {"newcomers_are_heard_after_many_others", 0, newcomers_are_heard_after_many_others}, /* 0: no rule, just so */
 };
 

@@ -27,7 +27,8 @@ static struct member *begin(unsigned voters)
 
     play_run(1020 * MS - world.now); /* just after the leader has judged slow readers: it does each second */
     for (unsigned i = 0; i < voters; i++) {
-        guard_configure(members[i].guard, ELECTION_LONG_MS, 10);
+        raft_set_election_timeout(members[i].raft, ELECTION_LONG_MS);
+        raft_set_heartbeat_timeout(members[i].raft, 10);
         lives_replica(&members[i])->election_ns = (int64_t)ELECTION_LONG_MS * MS * 1000;
         if (&members[i] != leader)
             members[i].raft->follower_state.randomized_election_timeout = ELECTION_LONG_MS;
@@ -41,10 +42,10 @@ static struct member *begin(unsigned voters)
 static void take_over(struct member *m, const struct member *leader)
 {
     char address[8];
-    struct raft_message late = {.type = RAFT_IO_TIMEOUT_NOW, .server_id = leader->id, .server_address = address};
+    struct raft_message late = {.type = RAFT_TIMEOUT_NOW, .server_id = leader->id, .server_address = address};
 
     memcpy(address, leader->address, sizeof address);
-    late.timeout_now = (struct raft_timeout_now){guard_term(m->guard), raft_last_index(m->raft), guard_term_of(m->guard, raft_last_index(m->raft))};
+    late.timeout_now = (struct raft_timeout_now){.term = guard_term(m->guard), .last_log_index = raft_last_index(m->raft), .last_log_term = guard_term_of(m->guard, raft_last_index(m->raft))};
     m->recv(m->io, &late);
 }
 

@@ -41,7 +41,7 @@ static void a_crash_while_one_of_two_voters_is_demoted_leaves_a_leader(void)
         (void)play_append(leader, "file", "x", 1);
         play_run(2 * MS);
     }
-    WITHIN(2000, !guard_votes(m->guard) && m->guard->appends == 0);
+    WITHIN(2000, !guard_votes(m->guard) && !m->guard->writes);
     leader->disk.failed = true; /* so the crash keeps no write that is under way */
     member_crash(leader, "scene");
     member_start(leader);

@@ -93,7 +93,8 @@ static void a_deposed_leader_confirms_no_role(void)
     next = play_next_leader(old);
     play_run(20 * MS);
     EXPECT(play_role(next, old, STORE_MEMBER_STANDBY) == 0);
-    guard_configure(old->guard, 5000, 10); /* it takes long to miss the others */
+    raft_set_election_timeout(old->raft, 5000); /* it takes long to miss the others */
+    raft_set_heartbeat_timeout(old->raft, 10);
     play_resume(old);
     EXPECT(play_role(old, old, STORE_MEMBER_VOTER) == QE_TIMEDOUT);
 }
@@ -156,7 +157,7 @@ static void a_slow_promotion_meets_no_read_lease(void)
     world_after(0, reader, read_on, NULL);
     play_pause(m);
     w = wish_role(leader, m, STORE_MEMBER_VOTER);
-    WITHIN(500, leader->raft->leader_state.promotee_id == m->id);
+    WITHIN(500, leader->guard->promotee == m->id);
     play_run(1500 * MS);
     play_resume(m);
     EXPECT(play_answer(w) == 0 && play_voters() == 4);

@@ -27,6 +27,7 @@ struct options {
     bool locks;        /* the mount's side of locks, on members and readers: locks/ */
     bool progress;     /* members tell their progress, and judge each other at a start */
     bool sick;         /* one sick machine at a time, with the default timeouts: sick.c */
+    bool scarce;       /* now and then an allocation of libraft or the guard fails */
     bool drift;        /* clocks differ in rate */
     bool slewed;       /* by as much as chrony can make them */
     unsigned fresh_off; /* enum fresh_rule that are switched off */
@@ -123,8 +124,7 @@ int disk_append(struct member *m, struct raft_io_append *req, const struct raft_
 int disk_truncate(struct member *m, uint64_t index);
 int disk_put(struct member *m, unsigned trailing, struct raft_io_snapshot_put *req, const struct raft_snapshot *s,
              raft_io_snapshot_put_cb cb);
-int disk_get(struct member *m, struct raft_io_snapshot_get *req, raft_io_snapshot_get_cb cb);
-int disk_conf_copy(const struct disk_conf *from, struct raft_configuration *to);
+void disk_conf_copy(const struct disk_conf *from, struct raft_configuration *to);
 void disk_conf_from(const struct raft_configuration *from, struct disk_conf *to);
 
 /* ---- Network: net.c ------------------------------------------------------------------------------------------------------ */
@@ -154,7 +154,7 @@ struct fsm {
     bool has_dir;
 };
 
-void fsm_attach(struct member *m);  /* fills m->fsm_calls */
+void fsm_hook(struct guard_hooks *h);
 void fsm_open(struct member *m);    /* at each start */
 void fsm_crash(struct member *m);
 struct store_position fsm_position(struct member *m);
@@ -178,6 +178,7 @@ struct member {
     bool fresh;              /* joins with an empty log */
     bool is_reader;          /* readers.c: it has no raft, and does not count as `exists` */
     enum room_left room;     /* what it admits as a leader */
+    bool lacked_memory;      /* in this life */
     bool dying;              /* the guard stopped it in this event */
     unsigned life;           /* number of starts */
     bool is_old_copy;        /* so the others may refuse it */
@@ -191,7 +192,6 @@ struct member {
     /* Of this life. */
     struct raft *raft;
     struct raft_io *io;
-    struct raft_fsm *fsm_calls;
     struct guard *guard;
     struct lives *lives;     /* NULL: none */
     raft_io_tick_cb tick;
@@ -259,6 +259,9 @@ void lives_stop(struct member *m);      /* it hands its leadership over, as a me
 uint64_t lives_newest(void);            /* index of the newest command that any member has applied */
 void lives_rewind(uint64_t index);      /* as check_rewind, for all checks; no member runs */
 void lives_describe(void);              /* on standard output: those that have not */
+
+/* memory.c: for `scarce` */
+void memory_start(void);
 
 /* sick.c, handshake.c */
 void sick_history(void);

@@ -308,7 +308,7 @@ static void note_who_is_there(const struct member *m, struct leading *l)
 static void look_at_leader(struct member *m)
 {
     struct leading *l = &leading[m->i];
-    const raft_id promotee = m->raft->leader_state.promotee_id;
+    const raft_id promotee = m->guard->promotee;
     uint32_t voters = 0;
 
     note_who_is_there(m, l);
@@ -326,9 +326,9 @@ static void look_at_leader(struct member *m)
     l->voters = voters;
     l->promotee = promotee;
     if (!guard_settled(m->guard) || m->raft->configuration_uncommitted_index ||
-        m->raft->configuration_index <= configuration_index)
+        guard_configuration_index(m->guard) <= configuration_index)
         return;
-    configuration_index = m->raft->configuration_index;
+    configuration_index = guard_configuration_index(m->guard);
     world.count.changes++;
     for (unsigned i = 0; i < MEMBERS_MAX; i++)
         known[i].role = role_in(m->raft, i + 1);

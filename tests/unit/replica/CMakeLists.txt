@@ -45,7 +45,7 @@ foreach(function tls_peer_key store_glance replica_members_line tell_used visito
 endforeach()
 target_link_libraries(test_token_expiry PRIVATE store_kit PkgConfig::OPENSSL)
 target_link_options(test_copy PRIVATE LINKER:--wrap=replica_export,--wrap=replica_passing_file,--wrap=peer_guest_send)
-target_link_options(test_turns PRIVATE LINKER:--wrap=raft_apply,--wrap=raft_state,--wrap=room_admits,--wrap=room_allow,--wrap=applier_full,--wrap=forward_aim)
+target_link_options(test_turns PRIVATE LINKER:--wrap=guard_propose,--wrap=raft_state,--wrap=room_admits,--wrap=room_allow,--wrap=applier_full,--wrap=forward_aim)
 qfs_member_test(test_segment log_fixture.c)
 qfs_member_test(test_share)
 qfs_member_test(test_lessor)

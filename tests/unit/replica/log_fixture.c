@@ -1,5 +1,7 @@
 #include "tests/unit/replica/log_fixture.h"
 
+#include <dlfcn.h>
+
 #include "replica/dir/log_io.h"
 #include "store/base/err.h"
 
@@ -9,20 +11,51 @@ static void failed_cb(struct raft_io *io, const char *what, int status)
     ((struct loaded_log *)io)->has_failed = true;
 }
 
+/* The program is built with libraft 0.22, so the functions of 0.15 are looked up. */
+static void *old_function(const char *name)
+{
+    void *libraft2_is_installed = dlopen("libraft.so.2", RTLD_NOW);
+
+    invariant(libraft2_is_installed);
+    return dlsym(libraft2_is_installed, name);
+}
+
+static void open_old_loader(struct loaded_log *log, const char *dir)
+{
+    int (*tcp_init)(void *, uv_loop_t *) = old_function("raft_uv_tcp_init");
+    int (*init)(struct raft_io *, uv_loop_t *, const char *, void *) = old_function("raft_uv_init");
+    void (*set_auto_recovery)(struct raft_io *, bool) = old_function("raft_uv_set_auto_recovery");
+
+    invariant(!tcp_init(log->old_transport, &log->loop)); /* it never listens */
+    invariant(!init(&log->io, &log->loop, dir, log->old_transport));
+    set_auto_recovery(&log->io, false);
+}
+
+static void close_old_loader(struct loaded_log *log)
+{
+    void (*close_io)(struct raft_io *) = old_function("raft_uv_close");
+    void (*close_tcp)(void *) = old_function("raft_uv_tcp_close");
+
+    close_io(&log->io);
+    close_tcp(log->old_transport);
+}
+
 int log_load(struct loaded_log *log, const char *dir, enum loader loader)
 {
+    int rv;
+
     *log = (struct loaded_log){.loader = loader};
     invariant(!uv_loop_init(&log->loop));
-    if (loader == LOADER_OURS) {
+    if (loader == LOADER_OURS)
         invariant(!log_io_init(&log->io, &log->loop, dir, failed_cb));
-    } else {
-        invariant(!raft_uv_tcp_init(&log->transport, &log->loop)); /* it never listens */
-        invariant(!raft_uv_init(&log->io, &log->loop, dir, &log->transport));
-        raft_uv_set_auto_recovery(&log->io, false);
-    }
+    else
+        open_old_loader(log, dir);
     invariant(!log->io.init(&log->io, 1, "1"));
-    return log->io.load(&log->io, &log->term, &log->vote, &log->marker, &log->first, &log->entries,
-                        &log->n);
+    rv = log->io.load(&log->io, &log->term, &log->vote, &log->marker, &log->first, &log->entries,
+                      &log->n);
+    for (size_t i = 0; !rv && i < log->n; i++) /* 0.15 sets only these bits */
+        log->entries[i].type = (unsigned short)log->entries[i].type;
+    return rv;
 }
 
 static void closed_cb(struct raft_io *io)
@@ -35,7 +68,7 @@ static void free_entries(struct loaded_log *log)
     for (size_t i = 0; i < log->n; i++) {
         const struct raft_entry *e = &log->entries[i];
 
-        /* libraft would free a shared buffer while messages still use it. */
+        /* The guard frees each payload by itself. */
         invariant(log->loader == LOADER_LIBRAFT || !e->batch);
         if (!e->batch)
             raft_free(e->buf.base);
@@ -49,12 +82,10 @@ void log_unload(struct loaded_log *log)
 {
     log->io.close(&log->io, closed_cb);
     uv_run(&log->loop, UV_RUN_DEFAULT);
-    if (log->loader == LOADER_OURS) {
+    if (log->loader == LOADER_OURS)
         log_io_fini(&log->io);
-    } else {
-        raft_uv_close(&log->io);
-        raft_uv_tcp_close(&log->transport);
-    }
+    else
+        close_old_loader(log);
     invariant(!uv_loop_close(&log->loop));
     free_entries(log);
     if (!log->marker)

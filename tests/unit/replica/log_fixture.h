@@ -1,18 +1,19 @@
-/* Loads a log through `struct raft_io`, as libraft does at a start. */
+/* Loads a log through `struct raft_io`, as the guard does at a start. */
 #ifndef QFS_TESTS_LOG_FIXTURE_H
 #define QFS_TESTS_LOG_FIXTURE_H
 
 #include <raft.h>
-#include <raft/uv.h>
+#include <uv.h>
 
 enum loader { LOADER_OURS, LOADER_LIBRAFT /* that of the releases up to 0.6.0 */ };
 
 struct loaded_log {
     struct raft_io io;
+    void *end_of_old_io; /* in libraft 0.15 that struct has one more function */
     enum loader loader;
     uv_loop_t loop;
-    struct raft_uv_transport transport;
-    bool has_failed; /* our writer has said so */
+    void *old_transport[64]; /* room for its struct raft_uv_transport */
+    bool has_failed;         /* our writer has said so */
 
     raft_term term;
     raft_id vote;

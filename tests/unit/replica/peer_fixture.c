@@ -211,10 +211,10 @@ static void free_heard(struct node *n)
         struct raft_message *m = &n->heard[i].raft;
 
         free(n->heard[i].payload);
-        if (m->type == RAFT_IO_APPEND_ENTRIES && m->append_entries.n_entries > 0) {
+        if (m->type == RAFT_APPEND_ENTRIES && m->append_entries.n_entries > 0) {
             raft_free(m->append_entries.entries[0].batch);
             raft_free(m->append_entries.entries);
-        } else if (m->type == RAFT_IO_INSTALL_SNAPSHOT) {
+        } else if (m->type == RAFT_INSTALL_SNAPSHOT) {
             raft_configuration_close(&m->install_snapshot.conf);
             raft_free(m->install_snapshot.data.base);
         }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "replica/guard/guard.h"
 #include "replica/net/peer_internal.h"
 #include "store/base/crc32c.h"
 #include "store/base/err.h"
@@ -103,7 +104,7 @@ static int decodes(const Qfs__RaftMessage *h, const void *payload, size_t len)
     int err = decode(h, payload, len, &m);
 
     if (!err)
-        peer__raft_free(&m);
+        guard_free_message(&m);
     return err;
 }
 
@@ -194,7 +195,7 @@ static void malformed_entries_are_refused(void **state)
     Qfs__RaftMessage h = QFS__RAFT_MESSAGE__INIT, bad;
 
     (void)state;
-    h.type = RAFT_IO_APPEND_ENTRIES;
+    h.type = RAFT_APPEND_ENTRIES;
     h.term = 5;
     h.index = 7;
     h.index_term = 3;
@@ -224,7 +225,7 @@ static void malformed_entries_are_refused(void **state)
     REFUSED(bad.index = UINT64_MAX);
     REFUSED(bad.type = 0);
     REFUSED(bad.type = 7);
-    REFUSED(bad.type = RAFT_IO_REQUEST_VOTE); /* with a payload */
+    REFUSED(bad.type = RAFT_REQUEST_VOTE); /* with a payload */
 #undef REFUSED
 }
 
@@ -239,7 +240,7 @@ static void commands_of_another_cluster_and_damaged_ones_are_refused(void **stat
     a_command(&entry, cluster_id);
     a_command(&foreign, (const uint8_t[STORE_CLUSTER_ID_SIZE]){8});
     len = (uint32_t)entry.len;
-    h.type = RAFT_IO_APPEND_ENTRIES;
+    h.type = RAFT_APPEND_ENTRIES;
     h.term = 5;
     h.index = 7;
     h.index_term = 3;
@@ -275,7 +276,7 @@ static void configurations_end_where_they_say(void **state)
     assert_int_equal(raft_configuration_encode(&conf, &buf), 0);
     bytes = buf.base;
     len = (uint32_t)buf.len;
-    h.type = RAFT_IO_APPEND_ENTRIES;
+    h.type = RAFT_APPEND_ENTRIES;
     h.term = 5;
     h.index = 7;
     h.index_term = 3;
@@ -310,16 +311,16 @@ static void malformed_votes_and_snapshots_are_refused(void **state)
 
     (void)state;
     h.term = 5;
-    h.type = RAFT_IO_REQUEST_VOTE;
+    h.type = RAFT_REQUEST_VOTE;
     h.candidate = 3; /* it comes from 2 */
     assert_int_equal(decodes(&h, NULL, 0), QE_CORRUPT);
     h.candidate = 2;
     assert_int_equal(decodes(&h, NULL, 0), 0);
-    h.type = RAFT_IO_REQUEST_VOTE_RESULT;
+    h.type = RAFT_REQUEST_VOTE_RESULT;
     h.pre_vote = 3;
     assert_int_equal(decodes(&h, NULL, 0), QE_CORRUPT);
     h.pre_vote = 0;
-    h.type = RAFT_IO_INSTALL_SNAPSHOT;
+    h.type = RAFT_INSTALL_SNAPSHOT;
     h.index = 9;
     h.index_term = 4;
     h.conf_index = 1;

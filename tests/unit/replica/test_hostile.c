@@ -252,7 +252,7 @@ static void a_malformed_message_of_libraft_closes_its_connection(void **state)
     node_open(1);
     nodes[2].id = 0;
     fd = impostor();
-    m.type = RAFT_IO_REQUEST_VOTE;
+    m.type = RAFT_REQUEST_VOTE;
     m.term = 5;
     m.candidate = 7;
     say_frame(fd, FRAME_RAFT, &m.base, NULL, 0);
@@ -272,7 +272,7 @@ static void a_damaged_entry_closes_its_connection(void **state)
     (void)state;
     node_open(1);
     fd = impostor();
-    m.type = RAFT_IO_APPEND_ENTRIES;
+    m.type = RAFT_APPEND_ENTRIES;
     m.term = 5;
     m.n_entry_term = m.n_entry_type = m.n_entry_len = 1;
     m.entry_term = &term;

@@ -39,8 +39,8 @@ static int say(uint32_t from, uint32_t to, const void *payload, size_t len)
     return peer_send(nodes[from].peers, to, &m, payload, len);
 }
 
-static const struct raft_message vote = {.type = RAFT_IO_REQUEST_VOTE, .server_id = 2,
-                                         .request_vote = {7, 1, 12, 6, true, true}};
+static const struct raft_message vote = {.type = RAFT_REQUEST_VOTE, .server_id = 2,
+                                         .request_vote = {.term = 7, .candidate_id = 1, .last_log_index = 12, .last_log_term = 6, .disrupt_leader = true, .pre_vote = true}};
 
 static void *padded(const char *text, size_t len)
 {
@@ -129,10 +129,10 @@ static void every_message_of_libraft_arrives_as_it_was(void **state)
 {
     const struct raft_message all[] = {
         vote,
-        {.type = RAFT_IO_REQUEST_VOTE_RESULT, .server_id = 2, .request_vote_result = {8, true, raft_tribool_false}},
-        {.type = RAFT_IO_APPEND_ENTRIES_RESULT, .server_id = 2, .append_entries_result = {9, 3, 4}},
-        {.type = RAFT_IO_TIMEOUT_NOW, .server_id = 2, .timeout_now = {10, 5, 9}},
-        {.type = RAFT_IO_APPEND_ENTRIES, .server_id = 2, .append_entries = {11, 6, 10, 5, NULL, 0}},
+        {.type = RAFT_REQUEST_VOTE_RESULT, .server_id = 2, .request_vote_result = {.term = 8, .vote_granted = true, .pre_vote = false}},
+        {.type = RAFT_APPEND_ENTRIES_RESULT, .server_id = 2, .append_entries_result = {.term = 9, .rejected = 3, .last_log_index = 4}},
+        {.type = RAFT_TIMEOUT_NOW, .server_id = 2, .timeout_now = {.term = 10, .last_log_index = 5, .last_log_term = 9}},
+        {.type = RAFT_APPEND_ENTRIES, .server_id = 2, .append_entries = {.term = 11, .prev_log_index = 6, .prev_log_term = 10, .leader_commit = 5, .entries = NULL, .n_entries = 0}},
     };
     struct sending s[5];
 
@@ -149,7 +149,7 @@ static void every_message_of_libraft_arrives_as_it_was(void **state)
     assert_memory_equal(&nodes[2].heard[0].raft.request_vote, &vote.request_vote, sizeof vote.request_vote);
     assert_int_equal(nodes[2].heard[1].raft.request_vote_result.term, 8);
     assert_true(nodes[2].heard[1].raft.request_vote_result.vote_granted);
-    assert_int_equal(nodes[2].heard[1].raft.request_vote_result.pre_vote, raft_tribool_false);
+    assert_int_equal(nodes[2].heard[1].raft.request_vote_result.pre_vote, false);
     assert_memory_equal(&nodes[2].heard[2].raft.append_entries_result, &all[2].append_entries_result, sizeof all[2].append_entries_result);
     assert_memory_equal(&nodes[2].heard[3].raft.timeout_now, &all[3].timeout_now, sizeof all[3].timeout_now);
     assert_int_equal(nodes[2].heard[4].raft.append_entries.leader_commit, 5);
@@ -162,7 +162,7 @@ static void entries_arrive_as_they_were(void **state)
     struct store_command cmd = {.member = 1, .comm = "test", .ops = &op, .n_ops = 1};
     struct buf encoded = {0}, entry = {0};
     struct raft_entry e[3] = {{3, RAFT_BARRIER, {padded("", 8), 8}, NULL}, {4, RAFT_COMMAND, {0}, NULL}, {4, RAFT_CHANGE, {0}, NULL}};
-    struct raft_message m = {.type = RAFT_IO_APPEND_ENTRIES, .server_id = 2, .append_entries = {5, 6, 2, 5, e, 3}};
+    struct raft_message m = {.type = RAFT_APPEND_ENTRIES, .server_id = 2, .append_entries = {.term = 5, .prev_log_index = 6, .prev_log_term = 2, .leader_commit = 5, .entries = e, .n_entries = 3}};
     struct raft_configuration conf;
     const struct raft_append_entries *got;
     struct sending s;
@@ -197,7 +197,7 @@ static void entries_arrive_as_they_were(void **state)
 
 static void a_snapshot_arrives_as_it_was(void **state)
 {
-    struct raft_message m = {.type = RAFT_IO_INSTALL_SNAPSHOT, .server_id = 2,
+    struct raft_message m = {.type = RAFT_INSTALL_SNAPSHOT, .server_id = 2,
                              .install_snapshot = {.term = 5, .last_index = 40, .last_term = 4, .conf_index = 9, .data = {padded("marker", 56), 56}}};
     const struct raft_install_snapshot *got;
     struct sending s;
@@ -321,7 +321,7 @@ static void closing_cancels_what_is_on_its_way(void **state)
 {
     char *big = calloc(1, 16 << 20);
     struct raft_entry e = {3, RAFT_BARRIER, {big, 16 << 20}, NULL};
-    struct raft_message m = {.type = RAFT_IO_APPEND_ENTRIES, .server_id = 2, .append_entries = {5, 6, 2, 5, &e, 1}};
+    struct raft_message m = {.type = RAFT_APPEND_ENTRIES, .server_id = 2, .append_entries = {.term = 5, .prev_log_index = 6, .prev_log_term = 2, .leader_commit = 5, .entries = &e, .n_entries = 1}};
     struct sending s[2], waiting;
 
     (void)state;
@@ -331,7 +331,7 @@ static void closing_cancels_what_is_on_its_way(void **state)
     strcpy(nodes[3].address, "127.0.0.1:1");
     nodes[3].id = 3;
     peer_members_changed(nodes[1].peers);
-    assert_int_equal(send_raft(1, &waiting, &(struct raft_message){.type = RAFT_IO_REQUEST_VOTE, .server_id = 3, .request_vote = {7, 1, 12, 6, true, true}}), 0);
+    assert_int_equal(send_raft(1, &waiting, &(struct raft_message){.type = RAFT_REQUEST_VOTE, .server_id = 3, .request_vote = {.term = 7, .candidate_id = 1, .last_log_index = 12, .last_log_term = 6, .disrupt_leader = true, .pre_vote = true}}), 0);
     node_close(1);
     for (int i = 0; i < 2; i++) {
         assert_int_equal(s[i].calls, 1);
@@ -346,7 +346,7 @@ static void what_is_on_its_way_when_the_connection_breaks_fails(void **state)
 {
     char *big = calloc(1, 16 << 20);
     struct raft_entry e = {3, RAFT_BARRIER, {big, 16 << 20}, NULL};
-    struct raft_message m = {.type = RAFT_IO_APPEND_ENTRIES, .server_id = 2, .append_entries = {5, 6, 2, 5, &e, 1}};
+    struct raft_message m = {.type = RAFT_APPEND_ENTRIES, .server_id = 2, .append_entries = {.term = 5, .prev_log_index = 6, .prev_log_term = 2, .leader_commit = 5, .entries = &e, .n_entries = 1}};
     struct sending s;
 
     (void)state;
@@ -363,7 +363,7 @@ static void one_that_breaks_every_connection_is_left_in_peace(void **state)
 {
     char garbage[8] = "garbage";
     struct raft_entry e = {3, RAFT_COMMAND, {garbage, sizeof garbage}, NULL};
-    struct raft_message m = {.type = RAFT_IO_APPEND_ENTRIES, .server_id = 2, .append_entries = {5, 6, 2, 5, &e, 1}};
+    struct raft_message m = {.type = RAFT_APPEND_ENTRIES, .server_id = 2, .append_entries = {.term = 5, .prev_log_index = 6, .prev_log_term = 2, .leader_commit = 5, .entries = &e, .n_entries = 1}};
     static struct sending s[200];
     uint64_t end = uv_hrtime() + UINT64_C(2000000000);
     unsigned sent = 0;

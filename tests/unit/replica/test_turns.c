@@ -18,21 +18,21 @@ static uint64_t sent[IDS];
 /* ---- The rest of a member -------------------------------------------------------------------- */
 
 /* Each command has a comm like "sender 12.", which is found in the entry's bytes. */
-int note_entry(struct raft *raft, struct raft_apply *req, const struct raft_buffer bufs[],
-               unsigned n, raft_apply_cb cb) __asm__("__wrap_raft_apply");
-int note_entry(struct raft *raft, struct raft_apply *req, const struct raft_buffer bufs[],
-               unsigned n, raft_apply_cb cb)
+int note_entry(struct guard *g, enum raft_entry_type type, struct raft_buffer payload,
+               struct guard_request *req) __asm__("__wrap_guard_propose");
+int note_entry(struct guard *g, enum raft_entry_type type, struct raft_buffer payload,
+               struct guard_request *req)
 {
-    const char *p = bufs[0].base, *end = p + bufs[0].len;
+    const char *p = payload.base, *end = p + payload.len;
 
-    (void)raft, (void)req, (void)n, (void)cb;
+    (void)g, (void)type, (void)req;
     if (apply_result)
         return apply_result;
     while ((p = memmem(p, (size_t)(end - p), "sender ", 7)) != NULL) {
         p += 7;
         buf_printf(&entry, "%s%ld", entry.len ? " " : "", strtol(p, NULL, 10));
     }
-    free(bufs[0].base);
+    free(payload.base);
     return 0;
 }
 

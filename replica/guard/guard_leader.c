@@ -1,0 +1,281 @@
+/* What a leader sends to its followers, and what it makes of their answers. */
+#include <sys/param.h>
+
+#include "replica/guard/guard_internal.h"
+
+enum { BARRIER_BYTES = 8 };
+
+void guard__leader_begin(struct guard *g)
+{
+    if (!leads(g))
+        g->led_term = 0;
+    if (!leads(g) || g->led_term == guard_term(g))
+        return;
+    g->led_term = guard_term(g);
+    g->led_since = g->contacts_counted_at = now_ms(g);
+    g->steps_down = false;
+    g->n_followers = 0;
+}
+
+/* NULL: we do not lead, or that is no member. */
+static struct guard_follower *follower_of(struct guard *g, raft_id id)
+{
+    unsigned place = 0;
+
+    if (has_stopped(g) || !leads(g) || id == g->raft->id || guard__role_of(g, id) == GUARD_NO_ROLE)
+        return NULL;
+    for (unsigned i = 0; i < g->n_followers; i++)
+        if (g->followers[i].id == id)
+            return &g->followers[i];
+    while (place < g->n_followers && guard__role_of(g, g->followers[place].id) != GUARD_NO_ROLE)
+        place++;
+    invariant(place < GUARD_MEMBERS_MAX);
+    g->n_followers = MAX(g->n_followers, place + 1);
+    g->followers[place] = (struct guard_follower){.id = id};
+    return &g->followers[place];
+}
+
+/* ---- Sending ---- */
+
+static bool can_send_after(const struct guard *g, uint64_t prev)
+{
+    return prev ? guard_term_of(g, prev) != 0 : g->log.offset == 0;
+}
+
+/* A leader that demotes the only other voter stores that entry before it sends it. Otherwise a
+ * crash could leave it in need of the vote of a member that has a longer log, and never stands
+ * itself. */
+static bool must_store_first(const struct guard *g, uint64_t index)
+{
+    return index > guard_stored(g) && guard_entry_at(g, index)->type == RAFT_CHANGE &&
+           guard__is_sole_voter(&g->raft->configuration, g->raft->id);
+}
+
+/* How many of the entries after `prev`, up to `last`, go into one message. */
+static unsigned message_length(const struct guard *g, uint64_t prev, uint64_t last)
+{
+    size_t bytes = 0;
+    unsigned n = 0;
+
+    for (uint64_t i = prev + 1; i <= last && !must_store_first(g, i); i++, n++) {
+        bytes += guard_entry_at(g, i)->buf.len;
+        if (rule(g, GUARD_MESSAGE) && n > 0 &&
+            (n == g->message_entries || bytes > GUARD_MESSAGE_BYTES))
+            break;
+    }
+    return n;
+}
+
+static void send_entries(struct guard *g, struct guard_follower *f, uint64_t prev, uint64_t last)
+{
+    const struct raft_append_entries ae = {.term = guard_term(g),
+                                           .prev_log_index = prev,
+                                           .prev_log_term = guard_term_of(g, prev),
+                                           .leader_commit = guard_commit(g),
+                                           .n_entries = message_length(g, prev, last)};
+
+    f->sent = prev + ae.n_entries;
+    f->commit = MIN(ae.leader_commit, f->sent);
+    guard__send(g, (struct raft_message){
+                       .type = RAFT_APPEND_ENTRIES, .server_id = f->id, .append_entries = ae});
+}
+
+static void send_marker(struct guard *g, struct guard_follower *f)
+{
+    f->marker = g->marker.at.index;
+    f->offered = f->sent = 0;
+    guard__send(g, (struct raft_message){.type = RAFT_INSTALL_SNAPSHOT,
+                                         .server_id = f->id,
+                                         .install_snapshot.term = guard_term(g)});
+}
+
+static bool has_backlog(const struct guard *g, const struct guard_follower *f)
+{
+    return f->sent < f->offered && can_send_after(g, f->sent);
+}
+
+/* libraft counts entries and not bytes, so it offers all that a follower lacks, and only a part is
+ * sent. When libraft goes on behind its last offer, the next part is sent in its place. */
+void guard__leader_send(struct guard *g, const struct raft_message *m)
+{
+    const struct raft_append_entries *ae = &m->append_entries;
+    struct guard_follower *f = follower_of(g, m->server_id);
+    bool continues;
+
+    invariant(f);
+    if (m->type == RAFT_INSTALL_SNAPSHOT) {
+        send_marker(g, f);
+        return;
+    }
+    continues = ae->prev_log_index == f->offered && has_backlog(g, f);
+    f->offered = ae->prev_log_index + ae->n_entries;
+    send_entries(g, f, continues ? f->sent : ae->prev_log_index, f->offered);
+}
+
+/* ---- Answers ---- */
+
+static void deliver_result(struct guard *g, raft_id from, uint64_t rejected, uint64_t last)
+{
+    struct raft_message m = {.type = RAFT_APPEND_ENTRIES_RESULT, .server_id = from};
+
+    m.append_entries_result = (struct raft_append_entries_result){
+        .term = guard_term(g), .rejected = rejected, .last_log_index = last};
+    guard__deliver(g, &m);
+}
+
+void guard__leader_hears(struct guard *g, raft_id id)
+{
+    deliver_result(g, id, 0, 0);
+}
+
+/* An entry is committed only when the holders of read leases have heard of it (fresh.h). Until then
+ * an answer counts as if it had come later, which Raft permits. */
+static void count(struct guard *g, struct guard_follower *f)
+{
+    uint64_t counted = f->acknowledged;
+
+    if (g->hooks.counts)
+        counted = g->hooks.counts(g->hooks.data, f->id, counted);
+    f->is_uncounted = counted < f->acknowledged;
+    deliver_result(g, f->id, 0, counted);
+}
+
+void guard_recount(struct guard *g)
+{
+    for (unsigned i = 0; leads(g) && i < g->n_followers; i++)
+        if (g->followers[i].is_uncounted)
+            count(g, &g->followers[i]);
+    guard__finish(g);
+}
+
+static void take_acknowledgement(struct guard *g, struct guard_follower *f, uint64_t last)
+{
+    const bool advances = last > f->acknowledged;
+    const uint64_t sent = f->sent;
+
+    f->acknowledged = MAX(f->acknowledged, MIN(last, entries_last(&g->log)));
+    count(g, f);
+    if (advances && f->sent == sent && has_backlog(g, f))
+        send_entries(g, f, MAX(f->sent, f->acknowledged), f->offered);
+}
+
+/* libraft assumes that a follower keeps all that it has acknowledged, and would never send that
+ * again. A disk that has lost its last writes breaks this assumption. */
+static void take_refusal(struct guard *g, struct guard_follower *f, uint64_t rejected,
+                         uint64_t last)
+{
+    const uint64_t match = guard__match_of(g, f->id), prev = MIN(last, rejected - 1);
+
+    if (rejected > match) {
+        deliver_result(g, f->id, rejected, MAX(prev, match));
+        return;
+    }
+    guard__leader_hears(g, f->id);
+    if (!rule(g, GUARD_RESEND))
+        return;
+    if (can_send_after(g, prev))
+        send_entries(g, f, prev, match);
+    else
+        send_marker(g, f);
+}
+
+void guard__receive_result(struct guard *g, struct raft_message *m)
+{
+    const struct raft_append_entries_result *result = &m->append_entries_result;
+    struct guard_follower *f = follower_of(g, m->server_id);
+
+    if (result->term > guard_term(g)) {
+        guard__deliver(g, m);
+        return;
+    }
+    if (!f || result->term < guard_term(g))
+        return;
+    f->was_heard = true;
+    f->heard_at = now_ms(g);
+    f->follows = !result->rejected;
+    if (result->rejected)
+        take_refusal(g, f, result->rejected, result->last_log_index);
+    else
+        take_acknowledgement(g, f, result->last_log_index);
+}
+
+/* A member may have died with the marker that it was sent. If we have made a newer one since,
+ * libraft ignores its refusals for half a minute, unless they name the older one. */
+void guard_member_up(struct guard *g, raft_id id)
+{
+    const struct guard_follower *f = follower_of(g, id);
+
+    if (f && f->marker > f->acknowledged && f->marker < g->marker.at.index)
+        deliver_result(g, id, f->marker, guard__match_of(g, id));
+}
+
+/* ---- Time ---- */
+
+void guard_step_down(struct guard *g)
+{
+    g->steps_down = true;
+}
+
+int guard_transfer(struct guard *g, raft_id to)
+{
+    if (guard_changing(g))
+        return RAFT_CANTCHANGE;
+    return guard__step(g, (struct raft_event){.type = RAFT_TRANSFER, .transfer.server_id = to});
+}
+
+/* libraft takes a follower for absent that has not answered since election_timer_start, and moves
+ * that time with each tick. An absent one gets new entries only with a heartbeat, and gets those
+ * again that are in flight. So answers are counted only once in an election timeout.
+ *
+ * There is no call for stepping down. Nobody has answered since a time in the future, which has
+ * that effect. */
+void guard__leader_tick(struct guard *g)
+{
+    struct raft *r = g->raft;
+    const raft_time now = now_ms(g);
+    const bool counts = now - g->contacts_counted_at >= r->election_timeout;
+
+    if (g->steps_down)
+        r->election_timer_start = now + 1;
+    else if (rule(g, GUARD_CONTACT))
+        r->election_timer_start = counts ? g->contacts_counted_at : g->led_since;
+    if (counts)
+        g->contacts_counted_at = now;
+    g->steps_down = false;
+    guard__step(g, (struct raft_event){.type = RAFT_TIMEOUT});
+}
+
+/* ---- After each event ---- */
+
+/* Reads and changes of members wait for a committed entry of the leader's own term (Raft 8).
+ * libraft appends one only if it has uncommitted entries. A sole voter has committed all that it
+ * has. */
+static void begin_term_with_barrier(struct guard *g)
+{
+    struct raft_buffer payload = {.len = BARRIER_BYTES};
+
+    if (!rule(g, GUARD_BARRIER) || guard_term_of(g, entries_last(&g->log)) == guard_term(g) ||
+        guard__is_sole_voter(&g->raft->configuration, g->raft->id))
+        return;
+    payload.base = raft_calloc(1, payload.len); /* if this fails, the next event tries again */
+    if (payload.base && guard_propose(g, RAFT_BARRIER, payload, NULL) == RAFT_NOTLEADER)
+        raft_free(payload.base);
+}
+
+/* libraft tells of a commit only with the next entry or heartbeat, and a caller on a follower would
+ * wait for that long. */
+static void tell_commit(struct guard *g, struct guard_follower *f)
+{
+    if (f->follows && f->commit < MIN(guard_commit(g), f->sent) && can_send_after(g, f->sent) &&
+        guard__role_of(g, f->id) != GUARD_NO_ROLE)
+        send_entries(g, f, f->sent, f->sent);
+}
+
+void guard__leader_finish(struct guard *g)
+{
+    if (has_stopped(g) || !leads(g))
+        return;
+    begin_term_with_barrier(g);
+    for (unsigned i = 0; rule(g, GUARD_NUDGE) && i < g->n_followers; i++)
+        tell_commit(g, &g->followers[i]);
+}
