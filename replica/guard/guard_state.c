@@ -40,9 +40,11 @@ uint64_t guard_stored(const struct guard *g)
  * wait for more. */
 uint64_t guard_commit(const struct guard *g)
 {
-    const uint64_t stored = MAX(guard_stored(g), g->applied); /* the first is 0 during an install */
+    const uint64_t commit = raft_commit_index(g->raft);
 
-    return MIN(raft_commit_index(g->raft), rule(g, GUARD_STORED) ? stored : UINT64_MAX);
+    if (g->raft->snapshot.installing) /* nothing counts as stored */
+        return g->applied;
+    return rule(g, GUARD_STORED) ? MIN(commit, guard_stored(g)) : commit;
 }
 
 uint64_t guard_applied(const struct guard *g)

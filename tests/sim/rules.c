@@ -717,6 +717,16 @@ static bool members_without_a_vote_forget_silent_leaders(void)
     return last_sent(RAFT_REQUEST_VOTE_RESULT)->request_vote_result.vote_granted;
 }
 
+/* It knows that its whole log is committed, so libraft appends nothing. */
+static bool new_leaders_commit_an_entry_of_their_term(void)
+{
+    begin(1, 3, 1, NULL, 0);
+    become_leader(2);
+    run(25 * MS);
+    receive_result(2, 0, raft_last_index(m->raft));
+    return guard_settled(m->guard);
+}
+
 static bool leaders_step_down_without_a_write(void)
 {
     begin(1, 3, 1, NULL, 0);
@@ -779,6 +789,7 @@ static const struct {
     {"repeated_votes_write_nothing", 0, repeated_votes_write_nothing},
     {"messages_of_earlier_terms_are_not_acknowledged", 0, messages_of_earlier_terms_are_not_acknowledged},
     {"members_without_a_vote_forget_silent_leaders", GUARD_LEADER, members_without_a_vote_forget_silent_leaders},
+    {"new_leaders_commit_an_entry_of_their_term", GUARD_BARRIER, new_leaders_commit_an_entry_of_their_term},
     {"leaders_step_down_without_a_write", 0, leaders_step_down_without_a_write},
     {"markers_outrank_the_log_that_they_replace", 0, markers_outrank_the_log_that_they_replace},
     {"newcomers_are_heard_after_many_others", 0, newcomers_are_heard_after_many_others}, /* 0: no rule, just so */

@@ -139,6 +139,51 @@ static void promises_of_who_does_not_vote(unsigned delay)
     use_leadership(a);
 }
 
+/* The last grant is long on its way, so the leader waits for its holder only a little longer than that. */
+static void late_grant(unsigned delay)
+{
+    struct member *l = begin(3), *b = play_other(l, 0);
+
+    net_delay(l->i, b->i, 150 * MS);
+    play_run(30 * MS + delay);
+    net_cut(b->i, l->i, true);
+    play_run(155 * MS);
+    net_cut(l->i, b->i, true);
+    EXPECT(commits(l, 1000 * MS));
+    play_run(SILENT_MS * MS);
+}
+
+/* The leader and a holder are cut off from three others, which elect one of them when their promises are over. */
+static void grant_beyond_promises(unsigned delay)
+{
+    struct member *l = begin(5), *a = play_other(l, 0), *b = play_other(l, 3);
+
+    play_run(delay);
+    for (unsigned i = 0; i < 3; i++) {
+        play_cut(play_other(l, i), l);
+        play_cut(play_other(l, i), b);
+    }
+    play_run((GUARD_PROMISE_LONG_MS + 1) * MS);
+    take_over(a, l);
+    use_leadership(a);
+}
+
+/* A member gets a new lease while the leader writes an entry, and hears of that entry only by the grant. */
+static void grant_during_a_write(unsigned delay)
+{
+    struct member *l = begin(3), *b = play_other(l, 0);
+
+    play_cut(l, b);
+    play_run(SILENT_MS * MS + delay);
+    raft_set_heartbeat_timeout(l->raft, 1000);
+    l->disk.delay = 250 * MS;
+    EXPECT(!commits(l, 80 * MS));
+    play_join(l, b);
+    play_run(150 * MS);
+    play_cut(l, b);
+    play_run(SILENT_MS * MS);
+}
+
 /* ---- With and without -------------------------------------------------------------------------------------------------------- */
 
 static const struct rule_scene {
@@ -149,6 +194,9 @@ static const struct rule_scene {
     {"self", FRESH_SELF, leader_is_bound},
     {"heard", FRESH_HEARD, deaf_reader},
     {"change", FRESH_CHANGE, promises_of_who_does_not_vote},
+    {"drift", FRESH_DRIFT, late_grant},
+    {"promise", FRESH_PROMISE, grant_beyond_promises},
+    {"end", FRESH_END, grant_during_a_write},
 };
 enum { DELAYS = 12, DELAY_US = 5 * MS };
 enum { SEED_WITH_READERS = 1, SEED_WITHOUT_READERS = 4 }; /* see reads_start */
