@@ -117,6 +117,7 @@ add_library(qfs_replica STATIC
     quorum/change.c
     quorum/fresh.c
     quorum/fsm.c
+    quorum/in_flight.c
     quorum/inbox.c
     quorum/intake.c
     quorum/known.c

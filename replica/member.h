@@ -44,6 +44,7 @@
 #include "replica/network.h"
 #include "replica/quorum/change.h"
 #include "replica/quorum/fresh.h"
+#include "replica/quorum/in_flight.h"
 #include "replica/quorum/intake.h"
 #include "replica/quorum/mend.h"
 #include "replica/quorum/progress.h"
@@ -62,7 +63,7 @@ enum {
     MEMBER_MARKER_BYTES = 16 << 20,   /* of log kept in memory before a marker snapshot is taken */
     MEMBER_KEEP_MARKERS = 16,         /* times that: kept below a marker for members that are there and lack it, unless the disk is nearly full */
     MEMBER_AWAY_BYTES = 64 << 20,     /* likewise for members that are away */
-    MEMBER_BATCH_BYTES = 256 << 10,   /* of commands in one entry, unless a single command is larger */
+    MEMBER_BATCH_BYTES = 256 << 10,   /* of commands in all entries in flight, unless a single command is larger */
     MEMBER_BATCH_COMMANDS = 256,      /* in one entry: what one SQLite transaction likes to hold */
     MEMBER_APPLY_QUEUE_BYTES = 8 << 20, /* committed and not applied: above it nothing new is proposed */
     MEMBER_BEHIND_BYTES = 64 << 20,   /* likewise on a follower: above it no more is taken from the leader */
@@ -127,7 +128,7 @@ struct replica {
     struct guard guard;           /* what makes libraft safe */
     struct replica *kept_before;  /* of members that could not be freed: a checker of leaks finds them by this list */
     bool raft_inited;             /* guard_init succeeded: guard_close is due */
-    struct guard_request apply;   /* the one entry in flight */
+    struct in_flight in_flight;
     int64_t election_ns, heartbeat_ns; /* the cluster settings, as of the start */
 
     /* Each has its own rules. */

@@ -28,7 +28,7 @@ static const int64_t PAUSE_NS = 50000000;
 /* ---- Aiming -------------------------------------------------------------------------------------------------------------- */
 
 /* Looks who leads. If that has changed, a new stream begins with everything that is unanswered.
- * Our own entry in flight is not disturbed: if we lose the leadership, libraft ends it first. */
+ * Our own entries in flight are not disturbed: if we lose the leadership, the guard ends them first. */
 void forward_aim(struct replica *r)
 {
     struct submit *s = &r->submit;

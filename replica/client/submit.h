@@ -3,7 +3,7 @@
  *   held      only a heavy one, until its turn (share.h); it has no number yet
  *      v
  *   waiting   stamped, encoded; nobody else knows of it (unless it was sent before: SUBMIT_SENT)
- *      |  on the leader: propose_pump puts what waits into an entry, one entry in flight (propose.c)
+ *      |  on the leader: propose_pump puts what waits into an entry (propose.c)
  *      |  elsewhere: forward_pump sends it to the leader, in a stream (forward.c)
  *      v
  *   proposed  in the log, or on its way there: it may take effect whatever we answer
@@ -64,7 +64,7 @@ struct submit {
     uint64_t nonce;              /* of the command that makes it; above that of any earlier run */
     uint64_t next_seq;           /* the last one given out */
     int refuse;                  /* 0, or what new requests are answered */
-    bool busy;                   /* an entry is in flight: its end looks for what waits */
+    bool busy;                   /* no entry can be proposed now; the end of a write or a commit looks for what waits */
     bool shut;                   /* what waits does not fit into the window: an answer must wake the loop */
     int64_t progress_ns;         /* when something of ours was applied, or began to be sent */
 

@@ -1,6 +1,6 @@
 /* propose: the leader's entries. All that wait - our own commands and those that others
- * sent - form one entry, fair by sender, and one entry is in flight: the next one forms
- * meanwhile (group commit). Raft loop only. */
+ * sent - form one entry, fair by sender. The next one forms until in_flight.h admits it
+ * (group commit). Raft loop only. */
 #include <stdlib.h>
 
 #include "replica/member.h"
@@ -12,6 +12,7 @@ enum { LATE_TICKS = 2 }; /* so long after its deadline a member has answered its
 struct batch { /* an entry in the making */
     struct store_bytes cmds[1 + MEMBER_BATCH_COMMANDS]; /* the first is for what the disks allow */
     size_t n, bytes;
+    size_t in_flight_bytes;            /* of the entries before it */
     struct request_list own;           /* taken from `waiting` */
     struct request_list refused;       /* taken, and not to be proposed */
     struct inbox_command *taken;      /* of other members; owned */
@@ -21,7 +22,9 @@ struct batch { /* an entry in the making */
 
 static bool fits(const struct batch *b, size_t len, bool alone)
 {
-    return b->n == 0 || (b->bytes + len <= MEMBER_BATCH_BYTES && !alone);
+    const size_t before = b->in_flight_bytes + b->bytes;
+
+    return before == 0 || (before + len <= MEMBER_BATCH_BYTES && (!alone || b->n == 0));
 }
 
 static void add(struct batch *b, const void *data, size_t len, bool alone)
@@ -180,6 +183,7 @@ static void applied_cb(struct guard_request *apply, int status)
 {
     struct replica *r = apply->data;
 
+    in_flight_remove(&r->in_flight, apply);
     if (status) { /* leadership lost: the entry may or may not be committed by another leader */
         submit_take_back(r, true);
         return;
@@ -191,20 +195,23 @@ static void applied_cb(struct guard_request *apply, int status)
     propose_pump(r);
 }
 
-/* Hands the entry to libraft, which takes its memory on success. False: it is not in the log. */
-static bool propose(struct replica *r, struct buf *entry)
+/* Hands the entry to the guard, which takes its memory on success. False: it is not in the log. */
+static bool propose(struct replica *r, struct buf *entry, size_t command_bytes)
 {
+    struct guard_request *req = in_flight_next(&r->in_flight);
     struct raft_buffer payload;
-    void *exact = realloc(entry->data, entry->len); /* it stays in libraft's log until a marker passes it */
+    void *exact = realloc(entry->data, entry->len); /* it stays in the log until a marker passes it */
     int rv;
 
     if (exact)
         entry->data = exact;
     payload = (struct raft_buffer){entry->data, entry->len};
-    r->apply = (struct guard_request){.data = r, .cb = applied_cb};
-    rv = FAILPOINT("replica.propose") ? RAFT_NOTLEADER : guard_propose(&r->guard, RAFT_COMMAND, payload, &r->apply);
+    *req = (struct guard_request){.data = r, .cb = applied_cb};
+    rv = FAILPOINT("replica.propose") ? RAFT_NOTLEADER : guard_propose(&r->guard, RAFT_COMMAND, payload, req);
     if (rv == RAFT_NOTLEADER)
         return false;
+    if (rv == 0)
+        in_flight_add(&r->in_flight, command_bytes);
     *entry = (struct buf){0};
     return true;
 }
@@ -212,21 +219,22 @@ static bool propose(struct replica *r, struct buf *entry)
 static void lead(struct replica *r)
 {
     struct submit *s = &r->submit;
-    struct batch b = {.n = 0};
+    struct batch b = {.in_flight_bytes = r->in_flight.bytes};
     struct buf entry = {0};
     int err = QE_AGAIN;
 
     if (applier_full(r))
         return;
     pthread_mutex_lock(&s->lock);
+    s->busy = !in_flight_admits_entry(r);
     if (!s->busy) {
         take_turns(r, &b);
         err = build(r, &b, &entry);
         s->busy = err == 0;
     }
     pthread_mutex_unlock(&s->lock);
-    if (err == 0 && !propose(r, &entry)) { /* a transfer of the leadership is under way, or it is gone: nothing of it is in the log */
-        submit_take_back(r, false);
+    if (err == 0 && !propose(r, &entry, b.bytes)) { /* a transfer of the leadership is under way, or it is gone: nothing of it is in the log */
+        submit_take_back(r, r->in_flight.n > 0);
         intake_lose_all(r, b.taken);
     }
     for (struct inbox_command *c; (c = b.taken) != NULL;) {
@@ -248,7 +256,7 @@ void propose_pump(struct replica *r)
         inbox_reset(&r->inboxes, inbox_term);
     forward_aim(r);
     if (r->submit.leader == r->id.member_id && guard_transferring(&r->guard))
-        return; /* all waits until it is known who leads next; the entry in flight is libraft's */
+        return; /* all waits until it is known who leads next */
     if (r->submit.leader == r->id.member_id)
         lead(r);
     else if (r->submit.leader != 0)

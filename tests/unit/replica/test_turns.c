@@ -95,7 +95,7 @@ static int setup(void **state)
     pthread_mutex_init(&r->lock, NULL);
     submit_init(r);
     steady_init(&r->steady, clock_realtime_ns());
-    r->submit.busy = true; /* an entry is in flight until next_entry */
+    r->in_flight.n = IN_FLIGHT_MAX; /* nothing is proposed until next_entry */
     inbox_reset(&r->inboxes, TERM);
     memset(sent, 0, sizeof sent);
     apply_result = 0;
@@ -140,9 +140,9 @@ static void send_commands(uint32_t from, int n, enum store_op_kind kind, size_t 
 static const char *next_entry(void)
 {
     buf_clear(&entry);
-    r->submit.busy = false;
+    r->in_flight = (struct in_flight){0};
     propose_pump(r);
-    r->submit.busy = true;
+    r->in_flight.n = IN_FLIGHT_MAX;
     return buf_cstr(&entry);
 }
 
@@ -186,6 +186,64 @@ static void large_commands_take_turns(void **state)
         assert_string_equal(next_entry(), order[i]);
 }
 
+/* From here on, commands are proposed as they come, and stay in flight until commit_oldest. */
+static void let_entries_overlap(void)
+{
+    r->in_flight = (struct in_flight){0};
+    r->heartbeat_ns = INT64_MAX;
+}
+
+static void commit_oldest(void)
+{
+    in_flight_remove(&r->in_flight, &r->in_flight.ring[r->in_flight.first].request);
+    propose_pump(r);
+}
+
+static void only_a_few_entries_are_in_flight(void **state)
+{
+    (void)state;
+    let_entries_overlap();
+    send_commands(2, IN_FLIGHT_MAX + 2, STORE_OP_COMMIT, 1);
+    assert_string_equal(buf_cstr(&entry), "2 2 2 2");
+    commit_oldest();
+    assert_string_equal(buf_cstr(&entry), "2 2 2 2 2 2");
+}
+
+static void entries_in_flight_share_the_budget_of_one(void **state)
+{
+    (void)state;
+    let_entries_overlap();
+    send_commands(2, 3, STORE_OP_COMMIT, MEMBER_BATCH_BYTES / 3);
+    assert_string_equal(buf_cstr(&entry), "2 2");
+    commit_oldest();
+    assert_string_equal(buf_cstr(&entry), "2 2 2");
+}
+
+static void large_commands_are_in_flight_alone_and_do_not_starve(void **state)
+{
+    static const char *const proposed[] = {"2", "2 10", "2 10 3", "2 10 3 3"};
+
+    (void)state;
+    let_entries_overlap();
+    send_commands(2, 1, STORE_OP_COMMIT, 1);
+    send_commands(READER, 1, STORE_OP_COMMIT, MEMBER_BATCH_BYTES);
+    send_commands(3, 1, STORE_OP_COMMIT, 1);
+    send_commands(3, 1, STORE_OP_COMMIT, MEMBER_BATCH_BYTES);
+    for (size_t i = 0; i < sizeof proposed / sizeof *proposed; i++) {
+        assert_string_equal(buf_cstr(&entry), proposed[i]);
+        commit_oldest();
+    }
+}
+
+static void nothing_follows_an_entry_that_is_overdue(void **state)
+{
+    (void)state;
+    let_entries_overlap();
+    r->heartbeat_ns = 0;
+    send_commands(2, 2, STORE_OP_COMMIT, 1);
+    assert_string_equal(buf_cstr(&entry), "2");
+}
+
 static void only_those_who_lose_commands_send_again(void **state)
 {
     (void)state;
@@ -210,6 +268,10 @@ int main(int argc, char **argv)
         TEST(all_readers_count_as_one_member),
         TEST(sessions_of_readers_leave_each_second_entry_to_members),
         TEST(large_commands_take_turns),
+        TEST(only_a_few_entries_are_in_flight),
+        TEST(entries_in_flight_share_the_budget_of_one),
+        TEST(large_commands_are_in_flight_alone_and_do_not_starve),
+        TEST(nothing_follows_an_entry_that_is_overdue),
         TEST(only_those_who_lose_commands_send_again),
     };
 
