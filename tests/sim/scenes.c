@@ -153,16 +153,16 @@ static void late_grant(unsigned delay)
     play_run(SILENT_MS * MS);
 }
 
-/* The leader and a holder are cut off from three others, which elect one of them when their promises are over. */
+/* The last promises are long on their way to the leader. When they are over, the others elect one of them. */
 static void grant_beyond_promises(unsigned delay)
 {
-    struct member *l = begin(5), *a = play_other(l, 0), *b = play_other(l, 3);
+    struct member *l = begin(5), *a = play_other(l, 0);
 
-    play_run(delay);
-    for (unsigned i = 0; i < 3; i++) {
-        play_cut(play_other(l, i), l);
-        play_cut(play_other(l, i), b);
-    }
+    for (unsigned i = 0; i < 4; i++)
+        net_delay(play_other(l, i)->i, l->i, 250 * MS);
+    play_run(30 * MS + delay);
+    for (unsigned i = 0; i < 4; i++)
+        net_cut(l->i, play_other(l, i)->i, true);
     play_run((GUARD_PROMISE_LONG_MS + 1) * MS);
     take_over(a, l);
     use_leadership(a);
