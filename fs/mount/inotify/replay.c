@@ -24,6 +24,7 @@
 #include "fs/mount/host/proc.h"
 #include "fs/mount/inotify/replay_parts.h"
 #include "store/base/clock.h"
+#include "store/base/failpoint.h"
 
 enum {
     STUCK_LOOK_MS = 500, /* how often the loop looks for workers that are stuck */
@@ -573,6 +574,8 @@ double replay_directory_s(struct fs *fs, fuse_ino_t node)
 
     if (in && in->name_kept) /* no LOOKUP would pass the gate before they are used */
         return 0;
+    if (store_ino_kind(node) == STORE_DIR && FAILPOINT("fs.directory.long"))
+        return 60;
     return store_ino_kind(node) == STORE_DIR && !replay_moves_wait(fs) && !kept_is_fenced(fs, node, NULL) ? DIRECTORY_S : 0;
 }
 

@@ -448,6 +448,17 @@ static void stop_answering(struct fs *fs)
     close(nowhere);
 }
 
+/* The keeper cannot refuse a LOOKUP with ENOTCONN: see raw_lookup_errno. But a walk begins with a
+ * GETATTR if the kernel has no attributes of the directory. It keeps those for a few milliseconds
+ * even without a grant. */
+static void drop_directories(struct fs *fs)
+{
+    kernel_drop_attributes(fs, FUSE_ROOT_ID);
+    for (const struct inode *in = fs->inodes->by_node; in; in = in->hh.next)
+        if (store_ino_kind(in->ino) == STORE_DIR)
+            kernel_drop_attributes(fs, in->node);
+}
+
 void linger_freeze(struct fs *fs)
 {
     if (!fs->has_left)
@@ -457,6 +468,7 @@ void linger_freeze(struct fs *fs)
             noted_settle(h);
     if (fs->linger->moves)
         remains_save(fs, fs->linger->notebook);
+    drop_directories(fs);
     stop_answering(fs);
     notebook_freeze(fs->notebook, fs->linger->notebook);
     (void)FAILPOINT("fs.notebook.frozen");
