@@ -47,6 +47,7 @@ def grow(files: int, revisions: int) -> dict[str, float]:
     while status("revision") < revisions:
         load = [TREELOAD, "kept", "-n", "32", "-d", "1", "m/busy"]
         subprocess.run(load, check=True, stdout=subprocess.DEVNULL)
+    large_log = cost("log -n 1 ./m/large")
     Path("m/large/0").write_text(f"bad {files}")
     after_load = cost("rollback -n ./m/large")
     time.sleep(61)  # rollback searches the last minute for earlier steps of a save
@@ -59,6 +60,7 @@ def grow(files: int, revisions: int) -> dict[str, float]:
         "rollback -n of one file among all": cost("rollback -n ./m/large"),
         "the same just after all the writes": after_load,
         "the same with REV": cost(f"rollback -n ./m/large {good}"),
+        "log -n 1 of all files, when quiet": large_log,
     }
 
 

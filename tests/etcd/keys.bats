@@ -179,3 +179,10 @@ entries() { find . -mindepth 1 | wc -l; }
     daemon_start --max-txn-ops 200
     has "$(post kv/txn "$txn")" '"succeeded":true'
 }
+
+@test "rollback takes each put for a change, also after an empty value" {
+    ctl put "${T#"$MNT"}/k" ''
+    ctl put "${T#"$MNT"}/k" bad
+    within 60 "$QUORUMFS" rollback "$T/k"
+    same size "$(stat -c %s "$T/k")" 0
+}

@@ -358,8 +358,8 @@ P
 }
 
 @test "a thousand streams of one user, and not one more" {
-    within 30 python3 - "$Q/watch/.events" <<'P'
-import errno, os, resource, sys
+    within 30 python3 - "$Q/watch/.events" "$QUORUMFS" watch "$T" <<'P'
+import errno, os, resource, subprocess, sys
 resource.setrlimit(resource.RLIMIT_NOFILE, (1200, 1200))
 fds = [os.open(sys.argv[1], os.O_RDONLY) for _ in range(1000)]
 try:
@@ -367,6 +367,8 @@ try:
     sys.exit('one more could be opened')
 except OSError as e:
     assert e.errno == errno.EMFILE, e
+said = subprocess.run(sys.argv[2:], capture_output=True).stderr
+assert b'too many event streams' in said, said
 P
 }
 

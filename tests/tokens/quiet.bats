@@ -42,6 +42,20 @@ log_of() {
     same 'a user who may not know that' "$(setpriv --reuid 1234 cat "$path")" "$(setpriv --reuid 1234 cat "${path/still/noise}")"
 }
 
+# bats test_tags=slow
+@test "the log of a directory with many names skips too" {
+    local first last
+    mkdir large && touch large/{1..4200}
+    quorumfs publish large "$T/large" >/dev/null
+    first=$(rev)
+    python3 -I -S -c 'import os, sys
+for i in range(5500): os.utime(sys.argv[1], (i, i))' "$T"
+    echo 1 >"$T/large/7"
+    last=$(rev)
+    same 'one read' "$(cut -f1 "$MNT/.quorum/log/$first..$last/${T#"$MNT/"}/large/.events" | paste -s)" "$last"$'\tend'
+    same revisions "$(quorumfs log "$T/large" --json | json 'j["revision"]' | paste -sd,)" "$last,$first"
+}
+
 @test "a rollback of the last change looks only at the files that have changed" {
     mkdir -p "$T/d/sub" && echo good | tee "$T"/d/{untouched,sub/changed}
     echo bad >"$T/d/sub/changed"

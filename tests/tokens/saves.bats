@@ -117,3 +117,22 @@ os.rename(f.name, sys.argv[1])' "$D/site" "$@" 3>&-
     ends_with 1 "go back to: $before (before put \"$T/conf/site.new\"" quorumfs rollback "$D" --now
     same contents "$(<"$D/site") $(<"$D/other")" 'bad wanted'
 }
+
+@test "a file that any program has emptied or removed on its way is not put back unasked" {
+    local before steps path
+    for steps in 'os.unlink(p); f = open(p, "x")' 'os.truncate(p, 0); f = open(p, "a")' \
+        'os.unlink(p); f = open(p, "w")' 'p += "2"; open(p, "x").close(); os.chmod(p, 0o600); f = open(p, "w")'; do
+        before=$(<"$M1/.quorum/revision")
+        path=$(python3 -I -S -c "import os; p = '$D/site'; $steps; f.write('bad'); f.close(); os.chmod(p, 0o640); print(p)")
+        ends_with 1 "go back to: $before (before" quorumfs rollback "$D" --now
+        ends_with 1 "go back to: $before (before" quorumfs rollback "${path#"$M1/"}" --token-file token
+        same content "$(<"$path")" bad
+        quorumfs rollback "$D" "$before"
+        diff -r good "$D"
+        ends_with 1 'has itself undone one' quorumfs rollback "$D" --now
+    done
+    truncate -s 0 "$D/site"
+    echo bad >"$D/site"
+    quorumfs rollback "$D"
+    same 'a file that another process has emptied' "$(stat -c %s "$D/site")" 0
+}

@@ -1,5 +1,6 @@
 #include "fs/cmd/endpoint/events.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -121,12 +122,46 @@ int events_read_some(struct client *c, const char *path, int64_t *after, int64_t
     return 0;
 }
 
+/* Each window costs the member a look at all names of the path, and a restore skips a billion
+ * revisions. So the window grows quickly where there is nothing. */
+int events_read_back(struct client *c, const char *path, int64_t floor,
+                     struct events_cursor *cursor, struct events *out)
+{
+    enum { READS_MAX = 3, SHRINKS = 8, QUIET_MIN = 512, GROWS_IF_QUIET = 512 };
+    const int64_t last = cursor->unread;
+    int64_t size = cursor->window > 0 ? cursor->window : 1, at;
+    int status = 0, reads = 0;
+
+    assert(out->n == 0 && floor < last);
+    if (size > last - floor)
+        size = last - floor;
+    for (at = last - size; !status && at < last && reads < READS_MAX; reads++)
+        status = events_read_some(c, path, &at, last, out);
+    if (at < last) {
+        events_free(out);
+        cursor->window = size / SHRINKS + 1;
+        cursor->has_shrunk = true;
+        return status;
+    }
+    cursor->unread -= size;
+    cursor->window = size;
+    if (reads == 1 && size < INT64_MAX / GROWS_IF_QUIET)
+        cursor->window *=
+            out->n == 0 && size >= QUIET_MIN && !cursor->has_shrunk ? GROWS_IF_QUIET : 2;
+    return 0;
+}
+
 int events_open_stream(struct client *c, const char *path, int64_t after, int *stream)
 {
     *stream = -1;
     if (!endpoint_ops(c)->open_stream)
         return 0;
     *stream = endpoint_ops(c)->open_stream(c, path, after);
+    if (*stream < 0 && errno == EMFILE)
+        return client_fail(c,
+                           "cannot watch \"%s\": you have too many event streams open on this "
+                           "mount, or too many files; see Limits in quorumfs(5)",
+                           path);
     return *stream < 0 ? explain(c, after, errno) : 0;
 }
 

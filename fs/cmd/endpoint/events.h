@@ -28,6 +28,17 @@ struct events {
  * `last`. Returns 0 or an exit status. */
 int events_read_some(struct client *c, const char *path, int64_t *after, int64_t last,
                      struct events *out);
+/* The log can only be read forwards. So it is read in windows, whose size adapts to what they hold.
+ */
+struct events_cursor {
+    int64_t unread; /* the newest revision that is still to be read */
+    int64_t window; /* revisions; it begins with 0 */
+    bool has_shrunk;
+};
+/* Fills the empty `out` with the events of some of the newest unread revisions behind `floor`,
+ * which may be none. Returns 0 or an exit status. */
+int events_read_back(struct client *c, const char *path, int64_t floor,
+                     struct events_cursor *cursor, struct events *out);
 /* Opens the stream of what happens behind a revision. It is -1 if the endpoint has none. */
 int events_open_stream(struct client *c, const char *path, int64_t after, int *stream);
 void events_add(struct events *all, const struct event *e); /* it takes e->line over */

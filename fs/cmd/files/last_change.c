@@ -1,9 +1,11 @@
 #include "fs/cmd/files/last_change.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/cmd/base/path.h"
 #include "fs/cmd/endpoint/endpoint.h"
 #include "fs/cmd/endpoint/revision.h"
 #include "fs/cmd/files/save.h"
@@ -15,7 +17,6 @@ enum {
     FOREIGN_MAX = 1000,  /* revisions of other processes between two steps of a save */
     PAUSE_MAX_S = 60,    /* between two such steps */
     CHOICES_MAX = 8,
-    WINDOW_MAX = 1 << 16,
 };
 
 /* ---- The log, read backwards as far as it is needed ---- */
@@ -23,9 +24,9 @@ enum {
 struct history {
     struct client *c;
     const char *path;
-    struct events events;   /* newest first */
-    int64_t oldest, unread; /* the revisions behind `oldest` are still to be read, up to `unread` */
-    int64_t window;
+    struct events events; /* newest first */
+    int64_t oldest;       /* the log has the revisions behind this one */
+    struct events_cursor cursor;
 };
 
 static struct patch patch_of(struct client *c, const char *path)
@@ -33,20 +34,17 @@ static struct patch patch_of(struct client *c, const char *path)
     return (struct patch){.c = c, .path = path, .skips_swap_files = true};
 }
 
-/* Reads until there is an event with that index, or all behind the revision `floor` is read. The
- * window grows quickly where there is nothing, since a restore skips a billion revisions. */
+/* Reads until there is an event with that index, or all behind the revision `floor` is read. */
 static int read_back(struct history *h, size_t index, int64_t floor)
 {
     const struct patch p = patch_of(h->c, h->path);
     struct events *all = &h->events;
     int status = 0;
 
-    while (!status && index >= all->n && h->unread > floor) {
-        const int64_t first = h->unread - h->window > floor ? h->unread - h->window : floor;
+    while (!status && index >= all->n && h->cursor.unread > floor) {
         struct events some = {0};
 
-        for (int64_t at = first; !status && at < h->unread;)
-            status = events_read_some(h->c, h->path, &at, h->unread, &some);
+        status = events_read_back(h->c, h->path, floor, &h->cursor, &some);
         client_memory(ARRAY_RESERVE(all->list, all->cap, all->n + some.n + 1) ? NULL : h);
         for (size_t i = some.n; i-- > 0;) {
             if (patch_skips(&p, &some.list[i]))
@@ -54,8 +52,6 @@ static int read_back(struct history *h, size_t index, int64_t floor)
             all->list[all->n++] = some.list[i];
             some.list[i].line = NULL;
         }
-        h->window *= some.n == 0 || h->window < WINDOW_MAX ? 2 : 1;
-        h->unread = first;
         events_free(&some);
     }
     return status;
@@ -119,6 +115,7 @@ struct extent { /* indexes of events */
     size_t first, end;
     size_t uncertain_end; /* of what may belong to it too */
     bool is_mixed;        /* with a change by another process */
+    const char *file;     /* that it has given a content; NULL: none */
 };
 
 /* Appends the revision at the index `at`. `foreign` has the indexes of those that others have made
@@ -134,6 +131,12 @@ static int extend(struct history *h, struct extent *x, size_t at, const size_t *
     return status;
 }
 
+static bool is_long_before(const struct event *e, const struct event *step)
+{
+    return e->member == step->member && e->time_ns &&
+           step->time_ns - e->time_ns > PAUSE_MAX_S * SECOND;
+}
+
 static int find_extent(struct history *h, size_t first, struct extent *x)
 {
     struct event step = h->events.list[first];
@@ -143,18 +146,19 @@ static int find_extent(struct history *h, size_t first, struct extent *x)
     *x = (struct extent){.first = first, .end = events_end_of_revision(&h->events, first)};
     if (!save_begin(&save, &step))
         return 0;
+    x->file = save.file;
     for (size_t at = x->end; n < FOREIGN_MAX; at = events_end_of_revision(&h->events, at)) {
         int status = read_step_before(h, at, &step);
         const struct event *e = &h->events.list[at];
 
         if (status || at == h->events.n)
             return status;
-        if (e->member == step.member && e->time_ns &&
-            step.time_ns - e->time_ns > PAUSE_MAX_S * SECOND)
+        if (is_long_before(e, &step))
             return 0;
         switch (save_judge(&save, e)) {
         case SAVE_STEP:
             step = *e;
+            x->file = save.file;
             status = extend(h, x, at, foreign, n);
             if (status)
                 return status;
@@ -176,6 +180,12 @@ static int find_extent(struct history *h, size_t first, struct extent *x)
     return 0;
 }
 
+static const char *name_choice(struct client *c, const struct event *e)
+{
+    return client_format(c, "%" PRId64 " (before %s \"%s\"%s%s)", events_revision_before(e),
+                         e->what, e->path, *e->command ? " by " : "", e->command);
+}
+
 /* Names the revision before each run of one process, oldest first. */
 static const char *list_choices(struct history *h, size_t first, size_t end)
 {
@@ -187,11 +197,60 @@ static const char *list_choices(struct history *h, size_t first, size_t end)
 
         if (n > 0 && (e[1].rev == e->rev || (e[1].pid == e->pid && e[1].member == e->member)))
             continue;
-        text = client_format(h->c, "%s%s%" PRId64 " (before %s \"%s\"%s%s)", text, n++ ? ", " : "",
-                             events_revision_before(e), e->what, e->path, *e->command ? " by " : "",
-                             e->command);
+        text = client_format(h->c, "%s%s%s", text, n++ ? ", " : "", name_choice(h->c, e));
     }
     return text;
+}
+
+static int is_missing_or_empty(struct client *c, const char *path, int64_t rev, bool *out)
+{
+    struct side tree = {.root = -1, .top = ""};
+    struct side_entry e;
+    struct stat st;
+    const int status = revision_open(c, rev, path, 0, &tree);
+    int error;
+
+    if (status)
+        return status;
+    error = side_stat(&tree, path, &e, &st);
+    side_close(&tree);
+    *out = error == ENOENT || (!error && S_ISREG(st.st_mode) && st.st_size == 0);
+    if (!error || error == ENOENT)
+        return 0;
+    return client_fail(c, "cannot look at \"%s\": %s", path, client_strerror(error));
+}
+
+/* Many programs remove or empty a file, or create it empty, before they write it. A script may do
+ * so on purpose. So if the saving process has itself left the file in such a state, both that state
+ * and the one before it are choices. */
+static int check_beginning(struct history *h, const struct extent *x, struct last_change *out)
+{
+    enum { STEPS_MAX = 16 };
+    const struct event *first = &h->events.list[x->end - 1];
+    struct history own = {
+        .c = h->c, .path = x->file, .oldest = h->oldest, .cursor.unread = out->before};
+    struct event step = *first;
+    int status = 0;
+
+    for (size_t i = 0, at = 0; i < STEPS_MAX; i++, at = events_end_of_revision(&own.events, at)) {
+        bool is_blank = false;
+
+        status = is_missing_or_empty(h->c, x->file, out->before, &is_blank);
+        if (!status && is_blank)
+            status = read_step_before(&own, at, &step);
+        if (status || !is_blank || at == own.events.n ||
+            !save_has_same_writer(&own.events.list[at], first) ||
+            is_long_before(&own.events.list[at], &step))
+            break;
+        step = own.events.list[at];
+        out->before = events_revision_before(&step);
+    }
+    if (step.rev != first->rev)
+        out->choices =
+            client_format(h->c, "%s, %" PRId64 " (where \"%s\" is empty or missing)",
+                          name_choice(h->c, &step), events_revision_before(first), x->file);
+    events_free(&own.events);
+    return status;
 }
 
 static int describe(struct history *h, const struct extent *x, struct last_change *out)
@@ -203,6 +262,8 @@ static int describe(struct history *h, const struct extent *x, struct last_chang
     out->before = events_revision_before(&h->events.list[x->end - 1]);
     if (x->is_mixed || is_uncertain)
         out->choices = list_choices(h, x->first, is_uncertain ? x->uncertain_end : x->end);
+    else if (!status && x->file && path_is_within(x->file, h->path))
+        return check_beginning(h, x, out);
     return status;
 }
 
@@ -231,7 +292,7 @@ static int search(struct history *h, struct last_change *out)
 
 static int find_until(struct client *c, const char *path, int64_t last, struct last_change *out)
 {
-    struct history h = {.c = c, .path = path, .unread = last, .window = 1};
+    struct history h = {.c = c, .path = path, .cursor.unread = last};
     int status = endpoint_status(c, "compacted", &h.oldest);
 
     if (!status)

@@ -17,9 +17,7 @@
 
 enum {
     FOLLOW_LAST = 10, /* revisions that -f begins with */
-    WINDOW_READS = 3, /* a window that takes more reads is too large */
-    WINDOW_SHRINKS = 8,
-    REMEMBERED = 16, /* names of users, and of hosts */
+    REMEMBERED = 16,  /* names of users, and of hosts */
 };
 
 struct known_name {
@@ -300,24 +298,15 @@ static int print_backwards(struct log *l, const struct events *events)
 
 static int go_back(struct log *l, int64_t last)
 {
-    int64_t window = 1;
+    struct events_cursor cursor = {.unread = last};
     int status = 0;
 
-    while (!status && last > l->since && l->left > 0) {
-        const int64_t first = last - window > l->since ? last - window : l->since;
+    while (!status && cursor.unread > l->since && l->left > 0) {
         struct events events = {0};
-        int64_t at = first;
-        int reads = 0;
 
-        for (; !status && at < last && reads < WINDOW_READS; reads++)
-            status = events_read_some(l->c, l->patch.path, &at, last, &events);
-        if (!status && at == last) {
+        status = events_read_back(l->c, l->patch.path, l->since, &cursor, &events);
+        if (!status)
             status = print_backwards(l, &events);
-            window = (last - first) * (reads == 1 ? 2 : 1);
-            last = first;
-        } else {
-            window = (last - first) / WINDOW_SHRINKS + 1;
-        }
         events_free(&events);
     }
     return status;

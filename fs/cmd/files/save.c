@@ -122,3 +122,11 @@ enum save_step save_judge(struct save *s, const struct event *e)
         return is_by(e, last->command) ? SAVE_STEP : SAVE_BEFORE;
     return s->has_content ? judge_beginning(s, e) : judge_ending(s, e);
 }
+
+bool save_has_same_writer(const struct event *a, const struct event *b)
+{
+    if (!strcmp(a->command, "etcd-client")) /* each of its requests is a whole change */
+        return false;
+    return !*a->cause && !*b->cause && a->has_writer && b->has_writer && a->member == b->member &&
+           a->uid == b->uid && a->pid == b->pid;
+}

@@ -29,6 +29,8 @@ enum save_step {
 /* False: this revision is complete in itself, as a transaction is. */
 bool save_begin(struct save *s, const struct event *last);
 enum save_step save_judge(struct save *s, const struct event *earlier);
+/* Whether both are known to be plain calls of one process. */
+bool save_has_same_writer(const struct event *a, const struct event *b);
 
 /* Whether the name is that of an editor's own file, which is no part of a save: a swap file, the
  * undo file of vim, or the lock or auto-save file of Emacs. */

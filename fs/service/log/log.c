@@ -3,12 +3,15 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "store/base/units.h"
 
 enum {
     EVENTS_MAX = 4096,   /* that one read looks at, and then the rest of the block */
     BYTES_MAX = 1 << 20, /* likewise, of lines */
+    NAMES_PER_EVENT = 4, /* so many names cost less than one event */
+    NAMES_MAX = 1 << 17, /* that one read looks at in order to skip revisions */
     REV_DIGITS_MAX = 18,
 };
 
@@ -19,8 +22,7 @@ struct log_job {
     struct store_reader *reader;
     struct store_revision revision; /* the one that was looked at last */
     struct buf *lines;
-    int64_t
-        skip_budget; /* names; it keeps a large directory from costing more than the events would */
+    int64_t skip_budget; /* names */
 };
 
 static const char *take_revision(const char *text, int64_t *out)
@@ -175,22 +177,27 @@ static int skip_quiet(struct log_job *job, struct feed_cache *cache, int64_t *at
     return err;
 }
 
+/* A read spends no more on names than the events of its range would cost, and then as much again on
+ * events. That bounds the waste if nothing can be skipped. */
 int log_read(struct store_reader *reader, const struct log_query *query, struct buf *out)
 {
-    struct log_job *job =
-        &(struct log_job){.query = query, .lines = out, .skip_budget = EVENTS_MAX};
+    int64_t at = query->range.after;
+    const int64_t names =
+        MIN(query->range.last - at, NAMES_MAX / NAMES_PER_EVENT) * NAMES_PER_EVENT;
+    struct log_job *job = &(struct log_job){.query = query, .lines = out, .skip_budget = names};
     struct feed_cache cache = {0};
-    int64_t at = job->query->range.after;
-    size_t looked_at = 0;
+    size_t looked_at = 0, len_before_block = out->len;
     int err = 0;
 
     job->reader = reader;
     job->today = today_of(&job->query->filter.who);
-    while (!err && at < job->query->range.last && looked_at < EVENTS_MAX &&
-           job->lines->len < BYTES_MAX) {
+    while (!err && at < job->query->range.last && job->lines->len < BYTES_MAX &&
+           (int64_t)looked_at < MAX((names - job->skip_budget) / NAMES_PER_EVENT, EVENTS_MAX)) {
         struct feed_block *b = NULL;
 
-        err = skip_quiet(job, &cache, &at);
+        if (out->len == len_before_block)
+            err = skip_quiet(job, &cache, &at);
+        len_before_block = out->len;
         if (err || at == query->range.last)
             break;
         err = query->cancel.is_cancelled(query->cancel.data)
