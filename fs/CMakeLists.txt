@@ -28,6 +28,7 @@ add_library(qfs_fs STATIC
     cmd/base/table.c
     cmd/base/terminal.c
     cmd/base/trees.c
+    cmd/base/watchdog.c
     cmd/check.c
     cmd/checksum.c
     cmd/cmdline.c

@@ -46,7 +46,7 @@ job_ends_with() {
     wait_until 10 test -s begun
     ! flock -n "$lock" true || false
     ends_with 75 'held by another' quorumfs lock "$name" --timeout 0 -- touch ran
-    ends_with 75 'held by another' quorumfs lock "$name" --timeout 100ms -- touch ran
+    ends_with 75 'held by another process, or the cluster has not answered' quorumfs lock "$name" --timeout 100ms -- touch ran
     absent ran
     kill -TERM "$job"
     job_ends_with 143

@@ -48,6 +48,30 @@ exits_with() {
     grep 'answers again' patient
 }
 
+# bats test_tags=slow
+@test "wait may begin during an outage" {
+    local name
+    on 1 restart HUP --timeout 5s
+    wait_all_serve
+    quorumfs token create "$T" --read "$T" -o token --mount "$M2"
+    start strict watch "$M1/$T" --require-majority
+    on 2 away KILL
+    on 3 away KILL
+    exits_with strict 6
+    start mounted wait "$M1/$T/k"
+    start reading wait "$T/k" --token-file token
+    start short wait "$T/k" --token-file token --timeout 100ms
+    start strict wait "$M1/$T/k" --require-majority
+    exits_with short 75
+    exits_with strict 6
+    for name in mounted reading; do wait_until 120 grep 'waiting for the cluster' $name; done
+    on 2 back
+    on 3 back
+    wait_until 120 write_on 2 "$T/k" 1
+    for name in mounted reading; do exits_with $name 0; done
+    on 1 restart HUP
+}
+
 is_queued() { quorumfs status "$M2" --locks | grep "pid ${pid[$1]},"; }
 
 @test "a waiter of lock outlives restarts of its daemon" {
@@ -61,6 +85,25 @@ is_queued() { quorumfs status "$M2" --locks | grep "pid ${pid[$1]},"; }
     done
     touch "$S/end"
     for how in HUP KILL unmounted; do exits_with $how 0; done
+}
+
+# bats test_tags=slow
+@test "--timeout of lock and wait holds while the daemon is away" {
+    wait_all_serve
+    start holder lock --mount "$M2" "$T" -- sh -c 'touch begun; until [ -e end ]; do sleep 0.1; done'
+    wait_until 60 test -e begun
+    on 1 away HUP
+    start locker lock --mount "$M1" "$T" --timeout 100ms -- true
+    start waiter wait "$M1/$T/k" --timeout 100ms
+    exits_with locker 75
+    exits_with waiter 75
+    on 1 back
+    wait_all_serve
+    start locker lock --mount "$M1" "$T" --timeout 10s -- true
+    wait_until 60 eval 'is_queued locker || has_ended "${pid[locker]}"'
+    member_end 1
+    exits_with locker 75
+    members_start 1
 }
 
 @test "after a lost lock, a script's server ends and its trap has time to clean up" {

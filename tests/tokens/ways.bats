@@ -191,6 +191,8 @@ dashes() {
     echo piped | q put app/k -mwhy 2>errors
     grep 'taken from standard input' errors
     same 'value beside a message' "$(q get app/k)" piped
+    q put app/k - < <(echo piped) 2>errors
+    grep 'the value is a dash' errors
     q put app/new --message=x </dev/null 2>errors
     grep 'taken for options' errors
 }
@@ -206,6 +208,9 @@ empty_input() {
     read -ra undo < <(sed -n 's/.*has lost its value; to undo this: quorumfs //p' errors)
     q "${undo[@]}"
     same 'value after the advice' "$(q get app/k)" good
+    q put app/k < <(false) 2>errors
+    grep -c 'has lost its value' errors
+    q put app/k good
     ends_with 0 revision q put app/k ''
 }
 
@@ -216,6 +221,12 @@ empty_input() {
     ends_with 2 'standard input has the token' quorumfs put app/k --token-file /dev/stdin <token
     ends_with 2 'standard input has the token' quorumfs put app/k --token-file /dev/fd/0 < <(cat token)
     same value "$(<"$M1/app/k")" good
+}
+
+@test "a token in base64 is refused for that reason, and is not shown" {
+    base64 token >encoded
+    ends_with 2 'it is in base64' quorumfs ls app --token-file encoded
+    ends_with 2 '"cWZwM..."' quorumfs ls app --token-file "$(<encoded)"
 }
 
 patterns() {
@@ -307,8 +318,15 @@ waits() {
     way=token start_wait app/k --value ready --timeout 2m
     way=mount q put app/k ready
     wait "$job"
+    way=token start_wait app/link --timeout 2m
     ln -s k "$M1/app/link"
-    way=token ends_with 1 'is a symbolic link' q wait app/link --absent
+    wait "$job"
+    way=token ends_with 75 'timed out' q wait app/link --absent --timeout 0
+    way=token start_wait app/link --absent --timeout 2m
+    rm "$M1/app/link"
+    wait "$job"
+    way=token start switches watch app/link
+    wait_until 60 eval 'ln -sfn "$RANDOM" "$M1/app/link" && grep "symlink app/link" switches'
     way=token start_wait app/k --absent --timeout 2m
     rm -r "$M1/app"
     wait "$job"

@@ -104,12 +104,21 @@ char *show_escaped(const char *text)
 static char *find_secret(const char *text, size_t *len)
 {
     enum { SHORTEST = 32 }; /* anything shorter is a name that happens to begin like a token */
-    static const char *const prefixes[] = {"qfp1", "qfs1", "qfr1", "qfskey1-"};
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyz0123456789";
+    static const char base64[] = /* its lines may be folded, and their ends escaped */
+        "abcdefghijklmnopqrstuvwxyz0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ+/=\\";
+    static const struct {
+        const char *prefix, *digits;
+    } forms[] = {{"qfp1", plain},
+                 {"qfs1", plain},
+                 {"qfr1", plain},
+                 {"qfskey1-", plain},
+                 {SHOW_BASE64_TOKEN, base64}};
 
-    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
-        for (char *at = strstr(text, prefixes[i]); at; at = strstr(at, prefixes[i])) {
-            at += strlen(prefixes[i]);
-            *len = strspn(at, "abcdefghijklmnopqrstuvwxyz0123456789");
+    for (size_t i = 0; i < sizeof forms / sizeof *forms; i++)
+        for (char *at = strstr(text, forms[i].prefix); at; at = strstr(at, forms[i].prefix)) {
+            at += strlen(forms[i].prefix);
+            *len = strspn(at, forms[i].digits);
             if (*len >= SHORTEST)
                 return at;
         }

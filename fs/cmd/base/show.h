@@ -7,6 +7,8 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#define SHOW_BASE64_TOKEN "cWZwM" /* how an access token begins in base64 */
+
 struct json_object;
 
 enum { SHOW_TIME_SIZE = 64 };

@@ -354,9 +354,8 @@ int subscription_open_log(struct client *c, const char *path, int64_t at, int64_
     return reopen_stream(s);
 }
 
-/* No event would ever come for such a path. Missing rights are explained by a later step.
- * `with_last`: the path itself must be no link either. */
-static int refuse_links(struct client *c, const char *path, bool with_last)
+/* No event would ever come for such a path. Missing rights are explained by a later step. */
+static int refuse_links(struct client *c, const char *path)
 {
     struct side tree = {.root = -1, .top = ""};
     int status = revision_open(c, 0, path, 0, &tree);
@@ -366,7 +365,7 @@ static int refuse_links(struct client *c, const char *path, bool with_last)
         return 0;
     }
     if (!status)
-        status = revision_refuse_links(c, &tree, with_last ? client_format(c, "%s/", path) : path);
+        status = revision_refuse_links(c, &tree, path);
     side_close(&tree);
     return status;
 }
@@ -376,7 +375,7 @@ int subscription_open(struct client *c, const char *path, const char *typed, con
 {
     const struct endpoint_ops *ops = endpoint_ops(c);
     const struct states_ops *states = c->endpoint->states;
-    int status = ops->find_route ? 0 : refuse_links(c, path, false);
+    int status = ops->find_route ? 0 : refuse_links(c, path);
 
     begin(c, path, s);
     if (!status && since)
@@ -388,8 +387,7 @@ int subscription_open(struct client *c, const char *path, const char *typed, con
         status = states->check_log(c, path, typed);
     if (status && states && !c->outage && !since) {
         buf_clear(c->why);
-        status = refuse_links(c, path, true); /* a state shows such a path as missing */
-        return status ? status : states->open(s, typed);
+        return states->open(s, typed);
     }
     s->route_checked = s->at = since ? s->at : s->head;
     if (!status && ops->find_route) {

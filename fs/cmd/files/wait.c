@@ -1,17 +1,24 @@
 /* `quorumfs wait`. It looks at the revision at which its subscription begins, and then at that of
  * each change. So it also sees a state that has passed by the time it looks. */
 #include <errno.h>
-#include <signal.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sysexits.h>
-#include <unistd.h>
 
+#include "fs/cmd/base/watchdog.h"
 #include "fs/cmd/endpoint/open.h"
 #include "fs/cmd/endpoint/revision.h"
 #include "fs/cmd/endpoint/subscription.h"
 #include "store/base/clock.h"
-#include "store/base/units.h"
+
+struct waiter {
+    struct client *c;
+    const char *path; /* in the tree; NULL: the endpoint is not open yet */
+    struct subscription subscription;
+    int64_t timeout_ns, until_ns;
+    bool holds; /* the condition */
+};
 
 /* `echo` and `announce` end a value with a newline, and `put` does not. 0 or an errno. */
 static int has_value(const struct side_entry *e, const struct stat *st, const char *text, bool *out)
@@ -42,6 +49,8 @@ static int judge(struct client *c, struct side *tree, const char *path, bool *ho
                            changes_type_name(st.st_mode));
     if (!error && text)
         error = has_value(&e, &st, text, holds);
+    if (endpoint_is_outage(error))
+        c->outage = CLIENT_EXIT_UNREACHABLE;
     return error ? client_fail(c, "cannot read \"%s\": %s", path, client_strerror(error)) : 0;
 }
 
@@ -58,65 +67,109 @@ static int look(struct subscription *s, int64_t rev, bool *holds)
     return status;
 }
 
-static int look_at_next_changes(struct subscription *s, bool *holds)
+/* Whether a step that has ended with this status is to be repeated, since the cluster is away. */
+static bool pause_for_outage(struct waiter *w, int *status, bool is_first_try)
+{
+    enum { PAUSE_MS = 500 };
+    struct client *c = w->c;
+
+    if (!*status || c->outage != CLIENT_EXIT_UNREACHABLE || c->option[CLIENT_REQUIRE_MAJORITY] ||
+        w->timeout_ns == 0)
+        return false;
+    if (is_first_try)
+        client_warn("waiting for the cluster: %s", buf_cstr(c->why));
+    buf_clear(c->why);
+    c->outage = 0;
+    c->reason = NULL;
+    (void)poll(NULL, 0, PAUSE_MS);
+    *status = EX_TEMPFAIL;
+    return clock_boottime_ns() < w->until_ns;
+}
+
+static int try_subscribe(struct waiter *w)
+{
+    struct client *c = w->c;
+    size_t mark = client_mark(c);
+    const char *path = w->path;
+    int status = path ? 0 : endpoint_open(c, c->words[0], true, &path);
+
+    if (status) {
+        endpoint_close(c);
+        client_release(c, mark);
+        return status;
+    }
+    w->path = path;
+    mark = client_mark(c);
+    status = subscription_open(c, path, c->words[0], NULL, &w->subscription);
+    w->subscription.until_ns = w->until_ns;
+    if (status) {
+        subscription_close(&w->subscription);
+        client_release(c, mark);
+    }
+    return status;
+}
+
+static int subscribe(struct waiter *w)
+{
+    for (bool is_first = true;; is_first = false) {
+        int status = try_subscribe(w);
+
+        if (!pause_for_outage(w, &status, is_first))
+            return status;
+    }
+}
+
+static int look_at(struct waiter *w, int64_t rev)
+{
+    for (bool is_first = true;; is_first = false) {
+        int status = look(&w->subscription, rev, &w->holds);
+
+        if (!pause_for_outage(w, &status, is_first))
+            return status;
+    }
+}
+
+static int look_at_next_changes(struct waiter *w)
 {
     struct events events = {0};
-    int status = subscription_next(s, &events);
+    int status = subscription_next(&w->subscription, &events);
 
-    for (size_t i = 0; !status && !*holds && i < events.n; i = events_end_of_revision(&events, i))
-        status = look(s, events.list[i].rev, holds);
+    for (size_t i = 0; !status && !w->holds && i < events.n; i = events_end_of_revision(&events, i))
+        status = look_at(w, events.list[i].rev);
     events_free(&events);
     return status;
 }
 
-static void on_alarm(int number)
+static int await(struct waiter *w)
 {
-    static const char text[] = "quorumfs: timed out, and the cluster does not answer\n";
+    int status = subscribe(w);
 
-    (void)number;
-    (void)!write(STDERR_FILENO, text, sizeof text - 1);
-    _exit(EX_TEMPFAIL);
-}
-
-/* In an outage, one call may take longer than the timeout. */
-static void limit_calls(int64_t timeout_ns)
-{
-    enum { MARGIN_S = 3 };
-
-    signal(SIGALRM, on_alarm);
-    if (timeout_ns > 0 && timeout_ns / SECOND < INT32_MAX)
-        alarm((unsigned)(timeout_ns / SECOND) + MARGIN_S);
+    if (status)
+        return status;
+    status = look_at(w, w->subscription.at);
+    if (!status && !w->holds && w->timeout_ns && w->c->columns)
+        client_warn("waiting for \"%s\"; Ctrl-C stops", w->c->words[0]);
+    while (!status && !w->holds)
+        status = clock_boottime_ns() < w->until_ns ? look_at_next_changes(w) : EX_TEMPFAIL;
+    subscription_close(&w->subscription);
+    return status;
 }
 
 int client_wait(struct client *c)
 {
-    int64_t timeout_ns = INT64_MAX / 2, until_ns;
-    struct subscription s;
-    const char *path;
-    bool holds = false;
+    struct waiter w = {.c = c, .timeout_ns = INT64_MAX / 2};
+    struct watchdog watchdog;
     int status;
 
     if (c->option[CLIENT_VALUE] && c->option[CLIENT_ABSENT])
         return client_usage(c, "--value and --absent exclude each other");
-    if (client_time(c, CLIENT_TIMEOUT, &timeout_ns))
+    if (client_time(c, CLIENT_TIMEOUT, &w.timeout_ns))
         return OPTS_EXIT_USAGE;
-    until_ns = clock_boottime_ns() + timeout_ns;
-    limit_calls(timeout_ns);
-    status = endpoint_open(c, c->words[0], true, &path);
-    if (status)
-        return status;
-    status = subscription_open(c, path, c->words[0], NULL, &s);
-    s.until_ns = until_ns;
-    if (!status)
-        status = look(&s, s.at, &holds);
-    if (!status && !holds && timeout_ns && c->columns)
-        client_warn("waiting for \"%s\"; Ctrl-C stops", c->words[0]);
-    while (!status && !holds && clock_boottime_ns() < until_ns)
-        status = look_at_next_changes(&s, &holds);
-    alarm(0);
-    subscription_close(&s);
-    if (status || holds)
-        return status;
-    client_explain(c, "timed out while waiting for \"%s\"", c->words[0]);
-    return EX_TEMPFAIL;
+    w.until_ns = clock_boottime_ns() + w.timeout_ns;
+    watchdog_start(&watchdog, w.timeout_ns);
+    status = await(&w);
+    watchdog_stop(&watchdog);
+    if (status == EX_TEMPFAIL)
+        client_explain(c, "timed out while waiting for \"%s\"", c->words[0]);
+    return status;
 }

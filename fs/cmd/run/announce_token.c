@@ -22,10 +22,9 @@ static int put_once(struct announcement *a)
 {
     struct token_conn *conn = &a->conn;
     struct buf why = {0};
-    int status = conn->caller ? 0 : token_conn_read(conn), err;
+    const int status = token_conn_ensure(conn);
+    int err;
 
-    if (!status && !conn->caller)
-        status = token_conn_connect(conn);
     if (status)
         return status;
     err = token_caller_put(conn->caller, &a->put, &why);
@@ -128,10 +127,8 @@ static int take_arguments(struct client *c, struct announcement *a)
 static int put_first(struct announcement *a)
 {
     struct token_conn *conn = &a->conn;
-    int status = token_conn_read(conn);
+    const int status = token_conn_ensure(conn);
 
-    if (!status)
-        status = token_conn_connect(conn);
     if (status != OPTS_EXIT_FAILED || token_conn_is_refused(conn) || conn->err == QE_PERM)
         return status ? status : put(a);
     client_warn("\"%s\" is not announced for now: %s", a->put.path, buf_cstr(conn->c->why));

@@ -22,6 +22,7 @@
 #include "fs/cmd/base/child.h"
 #include "fs/cmd/base/path.h"
 #include "fs/cmd/base/show.h"
+#include "fs/cmd/base/watchdog.h"
 #include "fs/cmd/endpoint/endpoint.h"
 #include "fs/cmd/endpoint/mount/control.h"
 #include "fs/cmd/endpoint/mount/mount.h"
@@ -172,6 +173,21 @@ static int open_over_restarts(struct lock *l)
     }
 }
 
+static int explain_failure(struct lock *l, int error)
+{
+    if (error == EAGAIN) { /* a wait that is interrupted does not tell what it has waited for */
+        client_explain(l->c, "the lock \"%s\" is held by another process%s", l->name,
+                       l->timeout_ns > 0 ? ", or the cluster has not answered in time" : "");
+        return EX_TEMPFAIL;
+    }
+    if (l->timeout_ns > 0 && is_restart(l, error)) {
+        client_explain(l->c, "timed out while waiting for the lock \"%s\": the member is not back",
+                       l->name);
+        return EX_TEMPFAIL;
+    }
+    return client_fail(l->c, "cannot take the lock \"%s\": %s", l->name, client_strerror(error));
+}
+
 static int take(struct lock *l)
 {
     const char *name = client_keep(l->c, show_escaped(l->name));
@@ -194,11 +210,7 @@ static int take(struct lock *l)
     }
     if (l->fd >= 0)
         return 0;
-    if (error != EAGAIN)
-        return client_fail(l->c, "cannot take the lock \"%s\": %s", l->name,
-                           client_strerror(error));
-    client_explain(l->c, "the lock \"%s\" is held by another process", l->name);
-    return EX_TEMPFAIL;
+    return explain_failure(l, error);
 }
 
 /* If the lock was lost before the token was read, that is the token of the next holder. So the
@@ -308,6 +320,7 @@ static int find_lock(struct lock *l)
 int client_lock(struct client *c)
 {
     struct lock l = {.c = c, .timeout_ns = -1, .grace_ns = SECOND, .fd = -1};
+    struct watchdog watchdog;
     int status = client_number(c, CLIENT_LIMIT, PLACES_MAX, &l.places);
 
     if (!status)
@@ -316,10 +329,13 @@ int client_lock(struct client *c)
         status = client_time(c, CLIENT_GRACE, &l.grace_ns);
     if (!status && c->option[CLIENT_VALUE] && strlen(c->option[CLIENT_VALUE]) > VALUE_MAX)
         status = client_usage(c, "--value is too long: allowed are %d bytes", VALUE_MAX);
-    if (!status)
-        status = find_lock(&l);
+    if (status)
+        return status;
+    watchdog_start(&watchdog, l.timeout_ns);
+    status = find_lock(&l);
     if (!status)
         status = take(&l);
+    watchdog_stop(&watchdog);
     if (!status)
         status = prepare(&l);
     if (!status)

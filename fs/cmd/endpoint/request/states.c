@@ -10,7 +10,9 @@
 #include "fs/cmd/endpoint/request/token_conn.h"
 
 struct states {
-    struct path_listing before, now;
+    struct path_listing now;   /* as the member has sent it */
+    struct path_listing shown; /* at s->at */
+    int64_t rev;               /* of `now` */
 };
 
 /* The log leaves out what a token may only read. So it serves only if --history covers all of the
@@ -71,14 +73,55 @@ static int await_state(struct token_conn *conn, struct path_listing *now, struct
 {
     enum { WAIT_MS = 1000 };
     struct buf why = {0};
-    int status = conn->caller ? 0 : token_conn_read(conn), err;
+    const int status = token_conn_ensure(conn);
+    int err;
 
-    if (!status && !conn->caller)
-        status = token_conn_connect(conn);
     if (status)
         return status;
     err = token_caller_ask(conn->caller, WAIT_MS, now, ignore_path, NULL, news, &why);
     return err ? token_conn_fail(conn, err, &why) : 0;
+}
+
+static void show(struct subscription *s, const struct path_listing *state, int64_t rev,
+                 struct events *out)
+{
+    struct path_listing *shown = &s->states->shown;
+
+    if (rev > s->at)
+        s->at = rev;
+    if (out)
+        add_differences(out, shown, state, s->at);
+    path_listing_fini(shown);
+    for (size_t i = 0; i < state->n; i++)
+        client_memory(path_listing_add(shown, &state->list[i]));
+}
+
+/* A state lacks the path also if that is a symbolic link, so the member is asked for that name. */
+static int show_missing(struct subscription *s, struct events *out)
+{
+    const char *path = s->c->endpoint->token->follows;
+    struct revision_query query = {
+        .scopes = &(struct revision_scope){path, 0}, .n_scopes = 1, .detail = REVISION_HASHES};
+    struct side tree = {.root = -1, .top = ""};
+    const int status = revision_open_some(s->c, &query, &tree);
+    const struct path_entry *e, *was = path_listing_find(&s->states->shown, path);
+    const bool was_link = was && S_ISLNK(was->mode);
+
+    if (status)
+        return status;
+    e = path_listing_find(tree.listing, path);
+    if (e && S_ISLNK(e->mode)) {
+        struct path_entry link = {
+            .path = e->path, .mode = e->mode, .uid = e->uid, .gid = e->gid, .hash = e->hash};
+
+        show(s, &(struct path_listing){.list = &link, .n = 1}, query.rev, out);
+    } else if (!was_link) {
+        show(s, &s->states->now, s->states->rev, out);
+    } else if (!e) { /* otherwise the next state has what has replaced the link */
+        show(s, &s->states->now, query.rev, out);
+    }
+    side_close(&tree);
+    return 0;
 }
 
 /* `out` is NULL for the first state. The end of one connection is no outage, since another member
@@ -99,15 +142,21 @@ static int next(struct subscription *s, struct events *out)
     if (status)
         return status;
     conn->failures = 0;
-    if (!news.rev)
-        return 0;
-    if (out)
-        add_differences(out, &states->before, &states->now, news.rev);
-    s->at = news.rev;
-    path_listing_fini(&states->before);
-    for (size_t i = 0; i < states->now.n; i++)
-        client_memory(path_listing_add(&states->before, &states->now.list[i]));
+    if (news.rev)
+        states->rev = news.rev;
+    if (states->rev && !path_listing_find(&states->now, conn->follows))
+        return show_missing(s, out);
+    if (news.rev)
+        show(s, &states->now, news.rev, out);
     return 0;
+}
+
+/* A connection names the path that it follows when it is made. NULL: it follows none. */
+static void set_followed(struct token_conn *conn, const char *path)
+{
+    token_caller_close(conn->caller);
+    conn->caller = NULL;
+    conn->follows = path;
 }
 
 static int open_states(struct subscription *s, const char *typed)
@@ -115,24 +164,24 @@ static int open_states(struct subscription *s, const char *typed)
     struct token_conn *conn = s->c->endpoint->token;
     int status = 0;
 
-    token_caller_close(conn->caller);
-    conn->caller = NULL;
-    conn->follows = client_format(s->c, "%s", subscription_path(s));
+    set_followed(conn, client_format(s->c, "%s", subscription_path(s)));
     conn->typed = typed;
     s->states = client_memory(calloc(1, sizeof *s->states));
     for (s->at = 0; !status && !s->at;)
         status = next(s, NULL);
+    if (status) /* the caller may release that string, and try again */
+        set_followed(conn, NULL);
     return status;
 }
 
 static struct path_listing *listing(struct states *states)
 {
-    return &states->now;
+    return &states->shown;
 }
 
 static void close_states(struct states *states)
 {
-    path_listing_fini(&states->before);
+    path_listing_fini(&states->shown);
     path_listing_fini(&states->now);
     free(states);
 }

@@ -30,13 +30,10 @@ static int errno_of(int err)
 
 static int reconnect(struct token_conn *conn)
 {
-    int status;
+    const int status = token_conn_ensure(conn);
 
-    if (conn->caller)
-        return 0;
-    if (token_conn_read(conn))
+    if (status == OPTS_EXIT_USAGE)
         return EINVAL;
-    status = token_conn_connect(conn);
     if (status == CLIENT_EXIT_TOKEN)
         return EKEYREVOKED;
     return status ? ENOTCONN : 0;

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "fs/cmd/base/path.h"
+#include "fs/cmd/base/show.h"
 #include "store/base/units.h"
 
 enum { PATIENCE_MS = 10000, HANDSHAKE_MS = 1000, REFUSED_MS = 30000 };
@@ -28,7 +29,10 @@ static int parse_file(struct client *c, struct access_token *out, uint64_t *sum,
                                 : opts_read_text(path, &text, why);
 
     if (!err && (err = access_token_take(buf_cstr(&text), out, &fault)))
-        buf_printf(why, "\"%s\" has no token: %s", path, buf_cstr(&fault));
+        buf_printf(why, "\"%s\" has no token: %s", path,
+                   strstr(buf_cstr(&text), SHOW_BASE64_TOKEN)
+                       ? "it is in base64, so decode it first"
+                       : buf_cstr(&fault));
     *sum = listing_hash(text.data, text.len);
     if (text.data)
         explicit_bzero(text.data, text.len);
@@ -214,6 +218,16 @@ int token_conn_connect(struct token_conn *conn)
     status = err ? explain(conn, err, buf_cstr(&failures)) : 0;
     buf_fini(&failures);
     return status;
+}
+
+int token_conn_ensure(struct token_conn *conn)
+{
+    int status;
+
+    if (conn->caller)
+        return 0;
+    status = token_conn_read(conn);
+    return status ? status : token_conn_connect(conn);
 }
 
 bool token_conn_is_refused(const struct token_conn *conn)

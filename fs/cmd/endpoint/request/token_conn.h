@@ -34,6 +34,8 @@ bool token_conn_has_new_secret(const struct token_conn *conn);
 /* Asks at the lasting address, and then each member in random order, until one takes the
  * token. */
 int token_conn_connect(struct token_conn *conn);
+/* Unless there is a connection, it reads the file again and makes one. */
+int token_conn_ensure(struct token_conn *conn);
 /* Ends the connection after an error of caller.h, and says why. It frees `why`. */
 int token_conn_fail(struct token_conn *conn, int err, struct buf *why);
 /* Makes the paths of --line and of the certificates absolute. */
