@@ -95,10 +95,10 @@ what_cannot_go_on_fails() { # SIGNAL
     local dir
     for dir in . sub; do
         # shellcheck disable=SC2016 # the inner shell is process 1
-        QUORUMFS_FAILPOINTS=fs.directory.long=error fails_with "f: Transport endpoint is not connected" \
+        QUORUMFS_READS=linearizable QUORUMFS_FAILPOINTS=fs.directory.long=error fails_with "f: Transport endpoint is not connected" \
             within 60 unshare --pid --fork --kill-child --mount-proc bash -c \
             '"$0" mount "$1/data" "$1/mnt" && mkdir -p "$1/mnt/$2" && cd "$1/mnt/$2" &&
-            "$0" stop --keep-mount "$1/mnt" && : <f' "$QUORUMFS" "$S" $dir
+            "$0" stop --keep-mount "$1/mnt" && exec cat f' "$QUORUMFS" "$S" $dir
     done
 }
 
