@@ -77,7 +77,7 @@ void guard__deliver(struct guard *g, struct raft_message *m)
 
 /* ---- Proposing and applying ---- */
 
-int guard_propose(struct guard *g, enum raft_entry_type type, struct raft_buffer payload,
+int guard_propose(struct guard *g, unsigned short type, struct raft_buffer payload,
                   struct guard_request *req)
 {
     struct raft_entry entry = {guard_term(g), type, payload, payload.base};

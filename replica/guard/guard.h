@@ -86,13 +86,14 @@ struct guard_request {
 /* What the leader knows of another member, in its present term. */
 struct guard_follower {
     raft_id id;
-    uint64_t offered;      /* libraft believes that the log was sent up to here */
-    uint64_t sent;         /* the last message really ended here */
+    uint64_t offered;      /* libraft wants the log to be sent up to here */
+    uint64_t start, sent;  /* the entries after the first index, up to the second, were sent */
+    bool is_streaming;     /* it has refused nothing since, so the next message follows those */
     uint64_t commit;       /* the commit index that it was sent */
-    uint64_t marker;       /* the index of the last marker that it was sent */
+    uint64_t marker;       /* the index of a marker that it has yet to acknowledge, or 0 */
+    raft_time marker_at;   /* when that was sent */
     uint64_t acknowledged; /* it has stored all up to here */
     bool is_uncounted;     /* libraft was told less than that */
-    bool follows;          /* its last answer was no refusal */
     bool was_heard;
     raft_time heard_at;
 };
@@ -175,7 +176,7 @@ void guard_fini(struct guard *g);  /* when `io` is closed, or was never opened *
 
 /* Takes the payload unless it returns RAFT_NOTLEADER, which it also does during a handover. Any
  * other error has stopped the member. `req` may be NULL. */
-int guard_propose(struct guard *g, enum raft_entry_type type, struct raft_buffer payload,
+int guard_propose(struct guard *g, unsigned short type, struct raft_buffer payload,
                   struct guard_request *req);
 /* Adds a member as RAFT_SPARE, gives one another role, or removes it with GUARD_NO_ROLE. A future
  * voter catches up first; if it cannot, the callback gets RAFT_NOCONNECTION. RAFT_CANTCHANGE:

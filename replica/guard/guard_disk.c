@@ -1,4 +1,5 @@
 /* Writes the term, the vote and entries, and tells libraft what is durable. */
+#include <string.h>
 #include <sys/param.h>
 
 #include <utlist.h>
@@ -124,6 +125,8 @@ void guard__store_entries(struct guard *g, uint64_t first, const struct raft_ent
         raft_free(entries[0].batch);
         return;
     }
+    if (entries == &g->raft->barrier) /* 0.22.0 leaves it uninitialised */
+        memset(entries->buf.base, 0, entries->buf.len);
     rv = entries_append(&g->log, entries, n, entries[0].batch);
     if (!rv)
         rv = begin_write(g, first, n);

@@ -44,8 +44,9 @@ void guard__store_entries(struct guard *g, uint64_t first, const struct raft_ent
                           unsigned n);
 void guard__outdate_writes(struct guard *g, uint64_t first_replaced);
 
-/* guard_send.c: it adds the entries or the marker that `m` names. Any message may be lost. */
-void guard__send(struct guard *g, struct raft_message m);
+/* guard_send.c: it adds the entries or the marker that `m` names. False: it was not sent.
+ * Otherwise it may still be lost with its connection. */
+bool guard__send(struct guard *g, struct raft_message m);
 
 /* guard_follower.c */
 void guard__receive_entries(struct guard *g, struct raft_message *m);

@@ -3,7 +3,10 @@
 
 #include "replica/guard/guard_internal.h"
 
-enum { BARRIER_BYTES = 8 };
+enum {
+    BARRIER_BYTES = 8,
+    WINDOW_MESSAGES = 4, /* of the full size, that a follower may leave unacknowledged */
+};
 
 void guard__leader_begin(struct guard *g)
 {
@@ -66,50 +69,73 @@ static unsigned message_length(const struct guard *g, uint64_t prev, uint64_t la
     return n;
 }
 
-static void send_entries(struct guard *g, struct guard_follower *f, uint64_t prev, uint64_t last)
+/* More would only wait in the connection's queue, ahead of heartbeats and of answers to reads. */
+static bool window_is_full(const struct guard *g, const struct guard_follower *f)
 {
-    const struct raft_append_entries ae = {.term = guard_term(g),
-                                           .prev_log_index = prev,
-                                           .prev_log_term = guard_term_of(g, prev),
-                                           .leader_commit = guard_commit(g),
-                                           .n_entries = message_length(g, prev, last)};
+    const uint64_t done = MAX(f->start, f->acknowledged);
+    size_t bytes = 0;
 
-    f->sent = prev + ae.n_entries;
+    if (f->sent >= done + (uint64_t)WINDOW_MESSAGES * GUARD_MESSAGE_ENTRIES)
+        return true;
+    for (uint64_t i = MAX(done, g->log.offset) + 1; i <= f->sent; i++)
+        bytes += guard_entry_at(g, i)->buf.len;
+    return bytes >= (size_t)WINDOW_MESSAGES * GUARD_MESSAGE_BYTES;
+}
+
+static bool can_continue(const struct guard *g, const struct guard_follower *f)
+{
+    return f->is_streaming && can_send_after(g, f->sent);
+}
+
+static void start_stream(struct guard_follower *f, uint64_t prev)
+{
+    f->start = f->sent = prev;
+    f->is_streaming = true;
+}
+
+/* Sends the next entries up to `last`, or a heartbeat. */
+static void send_next(struct guard *g, struct guard_follower *f, uint64_t last)
+{
+    struct raft_append_entries ae = {.term = guard_term(g),
+                                     .prev_log_index = f->sent,
+                                     .prev_log_term = guard_term_of(g, f->sent),
+                                     .leader_commit = guard_commit(g)};
+
+    if (last > f->sent && !window_is_full(g, f))
+        ae.n_entries = message_length(g, f->sent, last);
+    if (guard__send(g, (struct raft_message){
+                           .type = RAFT_APPEND_ENTRIES, .server_id = f->id, .append_entries = ae}))
+        f->sent += ae.n_entries;
     f->commit = MIN(ae.leader_commit, f->sent);
-    guard__send(g, (struct raft_message){
-                       .type = RAFT_APPEND_ENTRIES, .server_id = f->id, .append_entries = ae});
 }
 
 static void send_marker(struct guard *g, struct guard_follower *f)
 {
-    f->marker = g->marker.at.index;
-    f->offered = f->sent = 0;
-    guard__send(g, (struct raft_message){.type = RAFT_INSTALL_SNAPSHOT,
-                                         .server_id = f->id,
-                                         .install_snapshot.term = guard_term(g)});
+    const struct raft_message m = {
+        .type = RAFT_INSTALL_SNAPSHOT, .server_id = f->id, .install_snapshot.term = guard_term(g)};
+
+    f->marker = guard__send(g, m) ? g->marker.at.index : 0;
+    f->marker_at = now_ms(g);
+    f->is_streaming = false;
 }
 
-static bool has_backlog(const struct guard *g, const struct guard_follower *f)
-{
-    return f->sent < f->offered && can_send_after(g, f->sent);
-}
-
-/* libraft counts entries and not bytes, so it offers all that a follower lacks, and only a part is
- * sent. When libraft goes on behind its last offer, the next part is sent in its place. */
+/* libraft counts entries and not bytes, and does not know whether a message was sent. While it
+ * probes a follower, it repeats the same entries with each heartbeat. So a message begins where
+ * libraft says only after a refusal, and otherwise where the last one has ended. */
 void guard__leader_send(struct guard *g, const struct raft_message *m)
 {
     const struct raft_append_entries *ae = &m->append_entries;
     struct guard_follower *f = follower_of(g, m->server_id);
-    bool continues;
 
     invariant(f);
     if (m->type == RAFT_INSTALL_SNAPSHOT) {
         send_marker(g, f);
         return;
     }
-    continues = ae->prev_log_index == f->offered && has_backlog(g, f);
+    if (!can_continue(g, f))
+        start_stream(f, ae->prev_log_index);
     f->offered = ae->prev_log_index + ae->n_entries;
-    send_entries(g, f, continues ? f->sent : ae->prev_log_index, f->offered);
+    send_next(g, f, f->offered);
 }
 
 /* ---- Answers ---- */
@@ -151,32 +177,49 @@ void guard_recount(struct guard *g)
 static void take_acknowledgement(struct guard *g, struct guard_follower *f, uint64_t last)
 {
     const bool advances = last > f->acknowledged;
-    const uint64_t sent = f->sent;
+    const uint64_t sent = MAX(f->sent, last);
 
-    f->acknowledged = MAX(f->acknowledged, MIN(last, entries_last(&g->log)));
-    count(g, f);
-    if (advances && f->sent == sent && has_backlog(g, f))
-        send_entries(g, f, MAX(f->sent, f->acknowledged), f->offered);
+    f->acknowledged = MAX(f->acknowledged, last);
+    f->sent = sent;
+    if (last >= f->marker)
+        f->marker = 0;
+    count(g, f); /* libraft may send the next entries by itself */
+    if (advances && f->sent == sent && sent < f->offered && can_continue(g, f))
+        send_next(g, f, f->offered);
+}
+
+/* A member refuses all while it fetches the database for a marker. libraft would answer each
+ * refusal with its newest marker, for which that copy may be too old. */
+static bool is_fetching(const struct guard *g, const struct guard_follower *f)
+{
+    return f->marker && now_ms(g) - f->marker_at < g->raft->install_snapshot_timeout;
 }
 
 /* libraft assumes that a follower keeps all that it has acknowledged, and would never send that
  * again. A disk that has lost its last writes breaks this assumption. */
+static void resend(struct guard *g, struct guard_follower *f, uint64_t prev)
+{
+    if (!can_send_after(g, prev)) {
+        send_marker(g, f);
+        return;
+    }
+    start_stream(f, prev);
+    send_next(g, f, f->offered);
+}
+
 static void take_refusal(struct guard *g, struct guard_follower *f, uint64_t rejected,
                          uint64_t last)
 {
     const uint64_t match = guard__match_of(g, f->id), prev = MIN(last, rejected - 1);
 
-    if (rejected > match) {
-        deliver_result(g, f->id, rejected, MAX(prev, match));
-        return;
-    }
+    f->is_streaming = false;
     guard__leader_hears(g, f->id);
-    if (!rule(g, GUARD_RESEND))
+    if (is_fetching(g, f))
         return;
-    if (can_send_after(g, prev))
-        send_entries(g, f, prev, match);
-    else
-        send_marker(g, f);
+    if (rejected > match)
+        deliver_result(g, f->id, rejected, MAX(prev, match));
+    else if (rule(g, GUARD_RESEND))
+        resend(g, f, prev);
 }
 
 void guard__receive_result(struct guard *g, struct raft_message *m)
@@ -192,21 +235,23 @@ void guard__receive_result(struct guard *g, struct raft_message *m)
         return;
     f->was_heard = true;
     f->heard_at = now_ms(g);
-    f->follows = !result->rejected;
     if (result->rejected)
         take_refusal(g, f, result->rejected, result->last_log_index);
     else
-        take_acknowledgement(g, f, result->last_log_index);
+        take_acknowledgement(g, f, MIN(result->last_log_index, entries_last(&g->log)));
 }
 
-/* A member may have died with the marker that it was sent. If we have made a newer one since,
- * libraft ignores its refusals for half a minute, unless they name the older one. */
+/* A marker may have been lost with the connection, or with the member's process. libraft sends one
+ * again when a refusal names it. */
 void guard_member_up(struct guard *g, raft_id id)
 {
-    const struct guard_follower *f = follower_of(g, id);
+    struct guard_follower *f = follower_of(g, id);
+    const uint64_t marker = f ? f->marker : 0;
 
-    if (f && f->marker > f->acknowledged && f->marker < g->marker.at.index)
-        deliver_result(g, id, f->marker, guard__match_of(g, id));
+    if (!marker)
+        return;
+    f->marker = 0;
+    take_refusal(g, f, marker, guard__match_of(g, id));
 }
 
 /* ---- Time ---- */
@@ -224,8 +269,8 @@ int guard_transfer(struct guard *g, raft_id to)
 }
 
 /* libraft takes a follower for absent that has not answered since election_timer_start, and moves
- * that time with each tick. An absent one gets new entries only with a heartbeat, and gets those
- * again that are in flight. So answers are counted only once in an election timeout.
+ * that time with each tick. An absent one gets new entries only with a heartbeat. So answers are
+ * counted only once in an election timeout.
  *
  * There is no call for stepping down. Nobody has answered since a time in the future, which has
  * that effect. */
@@ -266,9 +311,9 @@ static void begin_term_with_barrier(struct guard *g)
  * wait for that long. */
 static void tell_commit(struct guard *g, struct guard_follower *f)
 {
-    if (f->follows && f->commit < MIN(guard_commit(g), f->sent) && can_send_after(g, f->sent) &&
+    if (f->commit < MIN(guard_commit(g), f->sent) && can_continue(g, f) &&
         guard__role_of(g, f->id) != GUARD_NO_ROLE)
-        send_entries(g, f, f->sent, f->sent);
+        send_next(g, f, f->sent);
 }
 
 void guard__leader_finish(struct guard *g)

@@ -34,17 +34,17 @@ static int add_marker(const struct guard *g, struct guard_marker *copy,
     return rv;
 }
 
-void guard__send(struct guard *g, struct raft_message m)
+bool guard__send(struct guard *g, struct raft_message m)
 {
     const unsigned n = m.type == RAFT_APPEND_ENTRIES ? m.append_entries.n_entries : 0;
     struct outgoing *out;
     int rv = 0;
 
     if (has_stopped(g) || m.server_id == 0) /* an answer to a leader that we have forgotten */
-        return;
+        return false;
     out = raft_calloc(1, sizeof *out + n * sizeof *out->entries);
     if (!out)
-        return;
+        return false;
     if (m.type == RAFT_APPEND_ENTRIES) {
         entries_acquire(&g->log, m.append_entries.prev_log_index + 1, n, out->entries);
         out->n = n;
@@ -56,6 +56,7 @@ void guard__send(struct guard *g, struct raft_message m)
         rv = g->io->send(g->io, &out->req, &m, sent_cb);
     if (rv)
         sent_cb(&out->req, rv);
+    return rv == 0;
 }
 
 void guard_free_message(struct raft_message *m)

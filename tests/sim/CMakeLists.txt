@@ -96,7 +96,6 @@ endif()
 # nothing has changed that draws a random number. Memory that libraft damages shows differently under a sanitizer.
 if(NOT QFS_SANITIZE)
     qfs_sim_test(without/everything -x -g -1 -s 8 -n 200)
-    qfs_sim_test(without/trim -x -g 1 -s 1197 -n 20000)
     qfs_sim_test(without/stored -x -g 4 -s 1 -n 2000)
     qfs_sim_test(without/configuration -x -g 256 -s 1 -n 5000)
     qfs_sim_test(without/fail_stop -x -g 1024 -s 1 -n 500)

@@ -164,6 +164,10 @@ int net_send(struct member *m, struct raft_io_send *req, const struct raft_messa
         world_fail(m, "a message to member %llu", message->server_id);
     if (message->type == RAFT_APPEND_ENTRIES && message->append_entries.n_entries > m->guard->message_entries)
         world_fail(m, "a message of %u entries", message->append_entries.n_entries);
+    if (!net_is_up(m->i, (unsigned)message->server_id - 1) && message->type == RAFT_APPEND_ENTRIES && world.opt.seed % 2) {
+        free(o);
+        return RAFT_NOCONNECTION;
+    }
     *o = (struct outgoing){*message, req, cb, (unsigned)message->server_id - 1};
     written = &links[m->i][o->to].written;
     *written = at > *written ? at : *written + 1;

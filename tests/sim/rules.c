@@ -15,6 +15,7 @@
 static struct raft_message sent[256];
 static unsigned n_sent;
 static int send_status; /* what becomes of it */
+static bool queue_is_full;
 static struct member *const m = &members[0];
 
 struct sending { struct raft_io_send *req; raft_io_send_cb cb; };
@@ -34,6 +35,10 @@ int net_send(struct member *from, struct raft_io_send *req, const struct raft_me
 
     if (!s)
         abort();
+    if (queue_is_full) {
+        free(s);
+        return RAFT_NOCONNECTION;
+    }
     *s = (struct sending){req, cb};
     sent[n_sent++ % 256] = *message;
     world_after(10, from, sending_done, s);
@@ -154,7 +159,7 @@ static void receive_vote(uint64_t from, uint64_t term, bool pre_vote)
                                   .pre_vote = pre_vote}}, from);
 }
 
-static const struct raft_message *last_sent(enum raft_message_type type)
+static const struct raft_message *last_sent(unsigned short type)
 {
     for (unsigned i = n_sent; i-- > 0;)
         if (sent[i % 256].type == type)
@@ -178,9 +183,9 @@ static void receive_result(uint64_t from, uint64_t rejected, uint64_t last)
                                   .append_entries_result = {.term = guard_term(m->guard), .rejected = rejected, .last_log_index = last}}, from);
 }
 
-static void propose(void)
+static void propose(size_t bytes)
 {
-    if (guard_propose(m->guard, RAFT_BARRIER, (struct raft_buffer){calloc(1, 8), 8}, NULL))
+    if (guard_propose(m->guard, RAFT_BARRIER, (struct raft_buffer){calloc(1, bytes), bytes}, NULL))
         world_fail(m, "an entry was refused");
 }
 
@@ -436,7 +441,7 @@ static bool absent_members_are_asked_first(void)
     run(5 * MS);
     send_status = RAFT_NOCONNECTION;
     run(30 * MS);
-    return last_sent(RAFT_APPEND_ENTRIES)->append_entries.prev_log_index == 4; /* only the barrier follows */
+    return last_sent(RAFT_APPEND_ENTRIES)->append_entries.prev_log_index == raft_last_index(m->raft);
 }
 
 /* The AppendEntries that member 2 was sent last, waited for. */
@@ -449,51 +454,120 @@ static const struct raft_append_entries *entries_for_2(void)
     world_fail(m, "nothing was sent to member 2");
 }
 
-/* A follower that lacks six entries gets two, and with each answer the next two, none of them twice. */
-static bool messages_are_bounded(void)
+/* How many entries member 2 was sent since the last call. They must follow `prev` without a gap or a repetition. */
+static uint64_t streamed_after(uint64_t prev)
 {
-    begin(1, 3, 1, (uint64_t[]){1, 1, 1, 1, 1, 1}, 6);
+    uint64_t n = 0;
+
+    for (unsigned i = 0; i < n_sent; i++) {
+        if (sent[i].type != RAFT_APPEND_ENTRIES || sent[i].server_id != 2)
+            continue;
+        if (sent[i].append_entries.prev_log_index != prev + n)
+            world_fail(m, "a message begins after entry %llu", sent[i].append_entries.prev_log_index);
+        n += sent[i].append_entries.n_entries;
+    }
+    n_sent = 0;
+    return n;
+}
+
+/* Member 2 has only the first of 14 entries, and a message holds two. */
+static void lead_a_follower_that_is_behind(void)
+{
+    begin(1, 3, 1, (uint64_t[]){1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}, 12);
     m->guard->message_entries = 2;
     become_leader(2);
     run(25 * MS);
-    for (uint64_t have = 1; have < 7; have += 2) {
-        const struct raft_append_entries *ae = entries_for_2();
-        uint64_t refused = have == 1 ? ae->prev_log_index : 0;
+    n_sent = 0;
+    receive_result(2, 13, 1);
+}
 
-        n_sent = 0;
-        receive_result(2, refused, have);
-        ae = entries_for_2();
-        if (ae->prev_log_index != have || ae->n_entries != 2)
+/* It gets two entries, and more with each answer, none of them twice. */
+static bool messages_are_bounded(void)
+{
+    lead_a_follower_that_is_behind();
+    for (uint64_t have = 1; have < 7; have += 2) {
+        if (streamed_after(have) != 2)
             return false;
+        receive_result(2, 0, have + 2);
     }
     return true;
+}
+
+/* Member 2 does not answer its probe. It gets four large entries once, and the next when it has stored one. */
+static bool unanswered_bytes_are_bounded(void)
+{
+    begin(1, 3, 1, NULL, 0);
+    become_leader(2);
+    for (unsigned i = 0; i < 6; i++)
+        propose(GUARD_MESSAGE_BYTES);
+    run(85 * MS);
+    if (streamed_after(1) != 1 + 4) /* with the barrier */
+        return false;
+    receive_result(2, 0, 3);
+    return streamed_after(6) == 1;
+}
+
+static bool a_full_queue_leaves_no_gap(void)
+{
+    lead_a_follower_that_is_behind();
+    queue_is_full = true;
+    receive_result(2, 0, 3);
+    queue_is_full = false;
+    run(20 * MS);
+    return streamed_after(1) > 2;
+}
+
+static unsigned markers_sent(void)
+{
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < n_sent; i++)
+        n += sent[i].type == RAFT_INSTALL_SNAPSHOT;
+    n_sent = 0;
+    return n;
+}
+
+/* Its refusals bring no further marker, which might be too new for its copy. A new connection does. */
+static bool a_member_that_fetches_gets_one_marker(void)
+{
+    begin(1, 3, 1, (uint64_t[]){1, 1}, 2);
+    become_leader(2);
+    guard_marker_force(m->guard, 0);
+    receive_result(3, 0, 4);
+    run(90 * MS);
+    receive_result(2, 4, 1);
+    if (markers_sent() != 1)
+        world_fail(m, "sends no marker");
+    receive_result(2, 4, 1);
+    if (markers_sent() != 0)
+        return false;
+    guard_member_up(m->guard, 2);
+    return markers_sent() == 1;
+}
+
+/* The leader repeats an entry that our marker covers. */
+static bool entries_below_the_marker_are_known(void)
+{
+    begin(2, 3, 1, (uint64_t[]){2, 2, 2}, 3);
+    guard_marker_force(m->guard, 0);
+    receive_entries(2, 2, 4, 2, 0, 4);
+    run(90 * MS);
+    receive_entries(2, 2, 1, 1, 2, 4);
+    if (last_sent(RAFT_APPEND_ENTRIES_RESULT)->append_entries_result.rejected)
+        return false;
+    receive_entries(2, 2, 0, 0, 1, 4);
+    return raft_last_index(m->raft) == 4;
 }
 
 /* Two entries are proposed in a row while a follower is far behind: no message to it begins behind the end of the one before. */
 static bool proposals_in_a_row_leave_no_gap(void)
 {
-    uint64_t end = 3;
-
-    begin(1, 3, 1, (uint64_t[]){1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}, 12);
-    m->guard->message_entries = 2;
-    become_leader(2);
-    run(25 * MS);
-    receive_result(2, entries_for_2()->prev_log_index, 1);
-    n_sent = 0;
-    receive_result(2, 0, end);
-    for (unsigned i = 0; i < 2; i++)
-        propose();
+    lead_a_follower_that_is_behind();
+    receive_result(2, 0, 3);
+    propose(8);
+    propose(8);
     run(60 * MS);
-    for (unsigned i = 0; i < n_sent; i++) {
-        const struct raft_append_entries *ae = &sent[i].append_entries;
-
-        if (sent[i].type != RAFT_APPEND_ENTRIES || sent[i].server_id != 2)
-            continue;
-        if (ae->prev_log_index > end)
-            return false;
-        end = ae->prev_log_index + ae->n_entries;
-    }
-    return end > 7;
+    return streamed_after(1) > 6;
 }
 
 /* A hundred members have come and gone while one leads: of the next one it knows all the same whether it is there. */
@@ -661,7 +735,7 @@ static bool quiet_followers_get_entries_at_once(void)
     n_sent = 0;
     entries_for_2(); /* so that no heartbeat is due */
     n_sent = 0;
-    propose();
+    propose(8);
     return n_sent > 0 && entries_for_2()->n_entries == 1;
 }
 
@@ -777,6 +851,10 @@ static const struct {
     {"commits_told_during_a_write_count", 0, commits_told_during_a_write_count},
     {"messages_are_bounded", GUARD_MESSAGE, messages_are_bounded},
     {"proposals_in_a_row_leave_no_gap", 0, proposals_in_a_row_leave_no_gap},
+    {"unanswered_bytes_are_bounded", 0, unanswered_bytes_are_bounded},
+    {"a_full_queue_leaves_no_gap", 0, a_full_queue_leaves_no_gap},
+    {"a_member_that_fetches_gets_one_marker", 0, a_member_that_fetches_gets_one_marker},
+    {"entries_below_the_marker_are_known", GUARD_TRIM, entries_below_the_marker_are_known},
     {"who_is_full_takes_no_entries", GUARD_FULL, who_is_full_takes_no_entries},
     {"markers_meet_truncations_and_installs", 0, markers_meet_truncations_and_installs},
     {"long_messages_are_heartbeats", 0, long_messages_are_heartbeats},

@@ -18,9 +18,9 @@ static uint64_t sent[IDS];
 /* ---- The rest of a member -------------------------------------------------------------------- */
 
 /* Each command has a comm like "sender 12.", which is found in the entry's bytes. */
-int note_entry(struct guard *g, enum raft_entry_type type, struct raft_buffer payload,
+int note_entry(struct guard *g, unsigned short type, struct raft_buffer payload,
                struct guard_request *req) __asm__("__wrap_guard_propose");
-int note_entry(struct guard *g, enum raft_entry_type type, struct raft_buffer payload,
+int note_entry(struct guard *g, unsigned short type, struct raft_buffer payload,
                struct guard_request *req)
 {
     const char *p = payload.base, *end = p + payload.len;
