@@ -19,6 +19,7 @@ struct token_news {
     bool is_removal;
     int64_t hurried_rev;
     bool shows_hurried;
+    bool differs; /* the listing is not as it was before the call */
 };
 
 struct token_report { /* as in tokens.proto */

@@ -38,16 +38,22 @@ static void sort(struct path_listing *l)
         qsort(l->list, l->n, sizeof *l->list, by_path);
 }
 
-/* Drops the entries whose mode is 0, and the contents of files. */
+static void drop_contents(struct path_listing *l)
+{
+    for (struct path_entry *e = l->list; e && e < l->list + l->n; e++) {
+        if (e->content && !S_ISLNK(e->mode)) {
+            free(e->content);
+            e->content = NULL;
+        }
+    }
+}
+
+/* Drops the entries whose mode is 0, and the directories above the followed paths. */
 static void sift(struct path_listing *l)
 {
     size_t kept = 0;
 
     for (struct path_entry *e = l->list; e && e < l->list + l->n; e++) {
-        if (!S_ISLNK(e->mode)) {
-            free(e->content);
-            e->content = NULL;
-        }
         if (e->mode == 0 || e->is_way)
             path_entry_fini(e);
         else
@@ -105,43 +111,17 @@ static bool add_ways(const struct token_caller *c, const Qfp__Listing *m, struct
     return is_done;
 }
 
-static int apply(const struct token_caller *c, const Qfp__Listing *m, struct path_listing *l)
+static uint64_t sum_of(const struct path_listing *l)
 {
-    for (size_t i = 0; i < m->n_entries; i++)
-        if (!makes_sense(c, m->entries[i]))
-            return QE_IO;
-    if (m->is_whole)
-        path_listing_fini(l);
-    for (size_t i = 0; i < m->n_removed; i++)
-        strike_out(l, m->removed[i]);
-    for (size_t i = 0; i < m->n_entries; i++)
-        strike_out(l, m->entries[i]->path);
-    sift(l);
-    for (size_t i = 0; i < m->n_entries; i++) {
-        const Qfp__Entry *e = m->entries[i];
-        const struct path_entry entry = {.path = e->path,
-                                         .mode = e->mode,
-                                         .uid = e->uid,
-                                         .gid = e->gid,
-                                         .size = e->size,
-                                         .hash = e->hash,
-                                         .content = e->content.len ? e->content.data : NULL};
+    uint64_t sum = 1;
 
-        if (!path_listing_add(l, &entry))
-            return QE_NOMEM;
+    for (const struct path_entry *e = l->list; e && e < l->list + l->n; e++) {
+        const uint64_t facts[] = {listing_hash(e->path, strlen(e->path)), e->mode, e->uid, e->gid,
+                                  e->hash};
+
+        sum += listing_hash(facts, sizeof facts);
     }
-    sort(l);
-    return add_ways(c, m, l) ? 0 : QE_NOMEM;
-}
-
-/* The directories on the way come and go with a path of the token. */
-static void tell_touched(const struct token_caller *c, const char *path,
-                         void (*touched)(void *data, const char *path), void *data)
-{
-    for (char *const *top = c->paths; *top; top++)
-        if (!strcmp(path, *top))
-            path = c->path;
-    touched(data, path);
+    return sum;
 }
 
 static uint64_t sum_of_above(const Qfp__Listing *m)
@@ -156,6 +136,107 @@ static uint64_t sum_of_above(const Qfp__Listing *m)
     return sum;
 }
 
+static struct path_entry entry_of(const Qfp__Entry *e)
+{
+    return (struct path_entry){.path = e->path,
+                               .mode = e->mode,
+                               .uid = e->uid,
+                               .gid = e->gid,
+                               .size = e->size,
+                               .hash = e->hash,
+                               .content = e->content.len ? e->content.data : NULL};
+}
+
+static int rebuild(const struct token_caller *c, const Qfp__Listing *m, struct path_listing *l,
+                   bool *differs)
+{
+    const uint64_t sum = sum_of(l);
+
+    if (m->is_whole)
+        path_listing_fini(l);
+    for (size_t i = 0; i < m->n_removed; i++)
+        strike_out(l, m->removed[i]);
+    for (size_t i = 0; i < m->n_entries; i++)
+        strike_out(l, m->entries[i]->path);
+    sift(l);
+    for (size_t i = 0; i < m->n_entries; i++) {
+        const struct path_entry entry = entry_of(m->entries[i]);
+
+        if (!path_listing_add(l, &entry))
+            return QE_NOMEM;
+    }
+    sort(l);
+    if (!add_ways(c, m, l))
+        return QE_NOMEM;
+    *differs = sum != sum_of(l);
+    return 0;
+}
+
+static const char *touched_path(const Qfp__Listing *m, size_t i)
+{
+    return i < m->n_removed ? m->removed[i] : m->entries[i - m->n_removed]->path;
+}
+
+static bool is_top(const struct token_caller *c, const char *path)
+{
+    for (char *const *top = c->paths; *top; top++)
+        if (!strcmp(path, *top))
+            return true;
+    return false;
+}
+
+/* Whether a few names differ, all of them below the followed paths. */
+static bool is_small(const struct token_caller *c, const Qfp__Listing *m)
+{
+    enum { FEW = 128 };
+
+    if (m->is_whole || m->n_removed + m->n_entries > FEW || c->above_sum != sum_of_above(m))
+        return false;
+    for (size_t i = 0; i < m->n_removed + m->n_entries; i++)
+        if (is_top(c, touched_path(m, i)) || !is_followed(c, touched_path(m, i)))
+            return false;
+    return true;
+}
+
+static bool has_entry(const Qfp__Listing *m, const char *path)
+{
+    for (size_t i = 0; i < m->n_entries; i++)
+        if (!strcmp(m->entries[i]->path, path))
+            return true;
+    return false;
+}
+
+static int change_in_place(const Qfp__Listing *m, struct path_listing *l, bool *differs)
+{
+    for (size_t i = 0; i < m->n_removed; i++) {
+        struct path_entry *old = path_listing_find(l, m->removed[i]);
+
+        if (old && !has_entry(m, old->path)) {
+            path_listing_remove(l, old);
+            *differs = true;
+        }
+    }
+    for (size_t i = 0; i < m->n_entries; i++) {
+        const struct path_entry entry = entry_of(m->entries[i]);
+        const struct path_entry *old = path_listing_find(l, entry.path);
+
+        *differs = *differs || !old || path_entries_differ(old, &entry);
+        if (!path_listing_put(l, &entry))
+            return QE_NOMEM;
+    }
+    return 0;
+}
+
+static int apply(const struct token_caller *c, const Qfp__Listing *m, struct path_listing *l,
+                 bool *differs)
+{
+    for (size_t i = 0; i < m->n_entries; i++)
+        if (!makes_sense(c, m->entries[i]))
+            return QE_IO;
+    drop_contents(l);
+    return is_small(c, m) ? change_in_place(m, l, differs) : rebuild(c, m, l, differs);
+}
+
 int token_caller_ask(struct token_caller *c, int wait_ms, struct path_listing *listing,
                      void (*touched)(void *data, const char *path), void *data,
                      struct token_news *news, struct buf *why)
@@ -163,6 +244,7 @@ int token_caller_ask(struct token_caller *c, int wait_ms, struct path_listing *l
     Qfp__Ask ask = QFP__ASK__INIT;
     const Qfp__Listing *m;
     Qfp__Answer *answer;
+    bool differs = false;
     int err;
 
     *news = (struct token_news){0};
@@ -174,21 +256,22 @@ int token_caller_ask(struct token_caller *c, int wait_ms, struct path_listing *l
         return err;
     m = answer->kind_case == QFP__ANSWER__KIND_LISTING ? answer->listing : NULL;
     if (m && m->revision > 0 && (m->is_whole || c->has_listing))
-        err = apply(c, m, listing);
+        err = apply(c, m, listing, &differs);
     else if (answer->kind_case != QFP__ANSWER__KIND_SAME || !c->has_listing)
         err = QE_IO;
     if (!err && m) {
-        *news = (struct token_news){m->revision,   m->is_whole,         m->is_hurried,
-                                    m->is_removal, m->hurried_revision, c->shows_hurried};
+        *news =
+            (struct token_news){m->revision,         m->is_whole,      m->is_hurried, m->is_removal,
+                                m->hurried_revision, c->shows_hurried, differs};
         if (!c->features && m->is_hurried)
             news->hurried_rev = m->revision;
         if (c->above_sum != sum_of_above(m) && !m->is_whole)
             touched(data, c->path);
         c->above_sum = sum_of_above(m);
         c->has_listing = true;
+        /* The directories on the way come and go with a path of the token. */
         for (size_t i = 0; !m->is_whole && i < m->n_removed + m->n_entries; i++)
-            tell_touched(c, i < m->n_removed ? m->removed[i] : m->entries[i - m->n_removed]->path,
-                         touched, data);
+            touched(data, is_top(c, touched_path(m, i)) ? c->path : touched_path(m, i));
     }
     qfp__answer__free_unpacked(answer, NULL);
     return err ? caller_fail(c, err, "its listing cannot be taken", why) : 0;

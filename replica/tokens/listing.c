@@ -60,6 +60,33 @@ struct path_entry *path_listing_add(struct path_listing *l, const struct path_en
     return &l->list[l->n++];
 }
 
+struct path_entry *path_listing_put(struct path_listing *l, const struct path_entry *e)
+{
+    const size_t n = l->n;
+    struct path_entry copy;
+    size_t at;
+
+    ARRAY_SEARCH(at, n, listing_order(l->list[at].path, e->path) < 0);
+    if (!path_listing_add(l, e))
+        return NULL;
+    copy = l->list[n];
+    if (at < n && !strcmp(l->list[at].path, e->path)) {
+        path_entry_fini(&l->list[at]);
+        l->n = n;
+    } else {
+        memmove(&l->list[at + 1], &l->list[at], (n - at) * sizeof copy);
+    }
+    l->list[at] = copy;
+    return &l->list[at];
+}
+
+void path_listing_remove(struct path_listing *l, struct path_entry *e)
+{
+    path_entry_fini(e);
+    l->n--;
+    memmove(e, e + 1, (size_t)(l->list + l->n - e) * sizeof *e);
+}
+
 void path_listing_fini(struct path_listing *l)
 {
     for (size_t i = 0; i < l->n; i++)

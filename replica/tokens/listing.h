@@ -39,6 +39,9 @@ uint64_t listing_hash(const void *content, size_t len);
 struct path_entry *path_listing_find(const struct path_listing *l, const char *path); /* or NULL */
 /* Appends an entry with a copy of the path and the content. NULL: there is no memory. */
 struct path_entry *path_listing_add(struct path_listing *l, const struct path_entry *e);
+/* Like path_listing_add, but keeps the order, and replaces an entry with the same path. */
+struct path_entry *path_listing_put(struct path_listing *l, const struct path_entry *e);
+void path_listing_remove(struct path_listing *l, struct path_entry *e);
 void path_listing_fini(struct path_listing *l);
 
 #endif

@@ -115,17 +115,23 @@ static int visit_page(struct scan *s, const struct page *p, struct buf *last)
     return err;
 }
 
+/* The store knows this only of the present. A later change wakes the view again. */
+static void note_last_change(struct scan *s, uint64_t dir)
+{
+    int64_t rev = 0;
+
+    if (!store_list_rev(s->reader, dir, &rev) && rev <= s->rev && rev > s->last_rev)
+        s->last_rev = rev;
+    s->is_behind = s->is_behind || rev > s->rev;
+}
+
 static int visit_directory(struct scan *s, uint64_t ino)
 {
     struct page page = {.n = PAGE_NAMES};
     struct buf last = {0};
-    int64_t rev = 0;
     int err = buf_append(&s->keys, &ino, sizeof ino);
 
-    /* The store knows this only of the present. A later change wakes the view again. */
-    if (!store_list_rev(s->reader, ino, &rev) && rev <= s->rev && rev > s->last_rev)
-        s->last_rev = rev;
-    s->is_behind = s->is_behind || rev > s->rev;
+    note_last_change(s, ino);
     while (!err && page.n == PAGE_NAMES) {
         buf_clear(&page.entries);
         page.n = 0;
@@ -180,6 +186,30 @@ int scan(struct scan *s, const char *path)
     if (!err)
         err = buf_printf(&s->path, "%s", path);
     return err ? err : visit(s, &top);
+}
+
+static int scan_name(struct scan *s, uint64_t dir, const char *path)
+{
+    const char *name = strrchr(path, '/') + 1;
+    struct store_attr a;
+    const int err = store_lookup(s->reader, s->rev, dir, name, strlen(name), &a);
+
+    note_last_change(s, dir);
+    if (err)
+        return err == QE_NOENT ? 0 : err;
+    if (S_ISDIR(a.mode))
+        return QE_ISDIR;
+    buf_clear(&s->path);
+    return buf_printf(&s->path, "%s", path) ? QE_NOMEM : add(s, &a);
+}
+
+int scan_touched(struct scan *s, const struct path_listing *touched)
+{
+    int err = 0;
+
+    for (size_t i = 0; !err && i < touched->n; i++)
+        err = scan_name(s, touched->list[i].ino, touched->list[i].path);
+    return err;
 }
 
 void scan_fini(struct scan *s)

@@ -2,8 +2,10 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <utlist.h>
 
+#include "replica/tokens/rules.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
 
@@ -21,6 +23,7 @@ struct view_rope {
 struct view_bell {
     struct view *view;
     struct view_rope *rope;
+    const char *dir; /* the path in the listing; NULL: it is for a step to the view */
     struct view_bell *prev, *next;
 };
 
@@ -75,12 +78,41 @@ static int hang_bells(struct views *vs, struct view *v, const struct buf *keys)
     return v->n_bells == n ? 0 : QE_NOMEM;
 }
 
-static void pull(struct views *vs, uint64_t key, bool by_removal, bool by_hurry)
+/* The last keys of a scan are those of its directories, in the order of the listing. */
+static void name_directories(struct view *v)
+{
+    size_t n = v->n_bells;
+
+    for (size_t i = v->listing.n; i-- > 0;) {
+        if (!S_ISDIR(v->listing.list[i].mode))
+            continue;
+        invariant(n > 0 && v->bells[n - 1].rope->key == v->listing.list[i].ino);
+        v->bells[--n].dir = v->listing.list[i].path;
+    }
+}
+
+static void note_touched(const struct view_bell *bell, const struct store_bytes *name)
+{
+    struct view *v = bell->view;
+    struct buf path = {0};
+
+    v->needs_full_scan =
+        v->needs_full_scan || !name || !bell->dir || v->touched.n == VIEW_TOUCHED_MAX ||
+        buf_printf(&path, "%s/%.*s", bell->dir, (int)name->len, (const char *)name->data) ||
+        !path_listing_put(&v->touched,
+                          &(struct path_entry){.path = (char *)path.data, .ino = bell->rope->key});
+    buf_fini(&path);
+}
+
+/* `name` is in the directory `key`, or NULL if the key is that of a step. */
+static void pull(struct views *vs, uint64_t key, const struct store_bytes *name, bool by_removal,
+                 bool by_hurry)
 {
     struct view_rope *rope;
 
     HASH_FIND(hh, vs->ropes, &key, sizeof key, rope);
     for (struct view_bell *bell = rope ? rope->bells : NULL; bell; bell = bell->next) {
+        note_touched(bell, name);
         bell->view->is_woken = true;
         bell->view->woke_by_removal = by_removal;
         bell->view->woke_by_hurry = bell->view->woke_by_hurry || by_hurry;
@@ -94,17 +126,18 @@ void views_wake(struct views *vs, const struct store_event *e, bool hurries)
         e && !e->cause.len && (e->op == STORE_EV_DELETE || e->op == STORE_EV_RMDIR);
 
     for (struct view *v = e ? NULL : vs->all; v; v = v->hh.next)
-        v->is_woken = true;
+        v->is_woken = v->needs_full_scan = true;
     if (!e)
         return;
     if (!FAILPOINT("tokens.wake.inside"))
-        pull(vs, e->parent, removes, hurries);
+        pull(vs, e->parent, &e->name, removes, hurries);
     if (!FAILPOINT("tokens.wake.step"))
-        pull(vs, store_name_hash(e->parent, e->name.data, e->name.len), removes, false);
+        pull(vs, store_name_hash(e->parent, e->name.data, e->name.len), NULL, removes, false);
     if (e->op == STORE_EV_RENAME && !FAILPOINT("tokens.wake.old_inside"))
-        pull(vs, e->old_parent, false, false);
+        pull(vs, e->old_parent, &e->old_name, false, false);
     if (e->op == STORE_EV_RENAME && !FAILPOINT("tokens.wake.old_step"))
-        pull(vs, store_name_hash(e->old_parent, e->old_name.data, e->old_name.len), false, false);
+        pull(vs, store_name_hash(e->old_parent, e->old_name.data, e->old_name.len), NULL, false,
+             false);
 }
 
 /* ---- What differs ---- */
@@ -128,10 +161,10 @@ static int note_removed(struct view *v, const char *path, int64_t rev)
 
 /* Gives the entries of `now` their revisions, and notes what was removed. `changed` gets indexes.
  */
-static int find_differences(struct view *v, struct path_listing *now, int64_t rev,
-                            struct buf *changed, bool *has_removed)
+static int find_differences(struct view *v, const struct path_listing *old,
+                            struct path_listing *now, int64_t rev, struct buf *changed,
+                            bool *has_removed)
 {
-    const struct path_listing *old = &v->listing;
     size_t i = 0, j = 0;
     int err = 0;
 
@@ -168,9 +201,9 @@ static bool is_hurried(const struct view *v, const struct scan *s)
 {
     struct store_attr then;
 
-    return s->listing.n && !s->is_behind && view_is_hurried(s->reader, s->last_rev) &&
+    return v->listing.n && !s->is_behind && view_is_hurried(s->reader, s->last_rev) &&
            !view_find(s->reader, s->last_rev, v->path, NULL, &then) &&
-           then.ino == s->listing.list->ino;
+           then.ino == v->listing.list->ino;
 }
 
 /* Returns whether they differ. */
@@ -186,56 +219,153 @@ static bool take_above(struct view *v, struct scan *s)
     return differs;
 }
 
-/* If nothing differs, both listings have the same names at the same indexes. */
-static int take_scan(struct views *vs, struct view *v, struct scan *s, bool *differs)
+/* The listing has taken the scan. This takes `changed`, and returns whether followers have to be
+ * told. If nothing differs, the names are at the same indexes as before. */
+static bool note_scan(struct view *v, const struct scan *s, struct buf *changed, bool differs)
 {
     const bool hurries = s->last_rev >= v->last_rev && is_hurried(v, s);
     const bool brings_hurry =
         (hurries || v->woke_by_hurry) && (s->last_rev > v->last_rev || s->is_behind);
-    const struct path_listing old = v->listing;
-    struct buf changed = {0};
-    bool has_removed = false;
-    const int err = find_differences(v, &s->listing, s->rev, &changed, &has_removed);
 
-    vs->n_names += s->listing.n - old.n;
-    v->listing = s->listing;
-    vs->bytes += s->bytes - v->bytes;
-    v->bytes = s->bytes;
-    s->listing = old;
-    *differs = take_above(v, s) || changed.len || has_removed || brings_hurry;
     v->hurried_rev = brings_hurry ? s->rev : v->hurried_rev;
     v->woke_by_hurry = false;
     v->last_rev = s->last_rev > v->last_rev ? s->last_rev : v->last_rev;
     v->is_hurried = hurries;
-    if (!*differs) {
-        buf_fini(&changed);
-        return err;
+    if (!differs && !changed->len && !brings_hurry) {
+        buf_fini(changed);
+        return false;
     }
     free(v->changed);
-    v->changed = (size_t *)changed.data;
-    v->n_changed = changed.len / sizeof *v->changed;
+    v->changed = (size_t *)changed->data;
+    v->n_changed = changed->len / sizeof *v->changed;
     v->before_rev = v->changed_rev;
     v->is_removal = v->woke_by_removal && v->n_changed == 0;
+    return true;
+}
+
+static bool has_room(const struct views *vs, const struct view *v, size_t n_names, size_t bytes)
+{
+    return vs->n_names - v->listing.n + n_names <= VIEWS_NAMES_MAX &&
+           vs->bytes - v->bytes + bytes <= VIEWS_BYTES_MAX;
+}
+
+static void count_size(struct views *vs, struct view *v, size_t n_before, size_t bytes)
+{
+    vs->n_names += v->listing.n - n_before;
+    vs->bytes += bytes - v->bytes;
+    v->bytes = bytes;
+}
+
+/* ---- Reading all names ---- */
+
+static int take_scan(struct views *vs, struct view *v, struct scan *s, bool *differs)
+{
+    const struct path_listing old = v->listing;
+    struct buf changed = {0};
+    bool has_removed = false;
+    const int err = find_differences(v, &old, &s->listing, s->rev, &changed, &has_removed);
+
+    v->listing = s->listing;
+    s->listing = old;
+    count_size(vs, v, old.n, s->bytes);
+    name_directories(v);
+    *differs = note_scan(v, s, &changed, take_above(v, s) || has_removed);
     return err;
 }
 
-int view_walk(struct views *vs, struct view *v, int64_t rev, bool *differs)
+static int walk_all(struct views *vs, struct view *v, int64_t rev, bool *differs)
 {
     struct scan s = {.reader = vs->reader, .rev = rev, .old = &v->listing};
-    int err = scan(&s, v->path);
+    int err = v->listing.n && FAILPOINT("tokens.rescan") ? QE_IO : scan(&s, v->path);
 
-    *differs = false;
-    if (!err && (vs->n_names - v->listing.n + s.listing.n > VIEWS_NAMES_MAX ||
-                 vs->bytes - v->bytes + s.bytes > VIEWS_BYTES_MAX))
+    if (!err && !has_room(vs, v, s.listing.n, s.bytes))
         err = QE_NOSPC;
     if (!err)
         err = hang_bells(vs, v, &s.keys);
     if (!err)
         err = take_scan(vs, v, &s, differs);
     scan_fini(&s);
+    return err;
+}
+
+/* ---- Reading only the touched names ---- */
+
+/* `old` gets what the listing has of these names. False: a full scan has to decide, because one of
+ * them is or was a directory, or because of a limit or an error. */
+static bool read_touched(const struct views *vs, const struct view *v, struct scan *s,
+                         struct path_listing *old)
+{
+    size_t n;
+
+    s->bytes = v->bytes;
+    for (size_t i = 0; i < v->touched.n; i++) {
+        const struct path_entry *e = path_listing_find(&v->listing, v->touched.list[i].path);
+
+        if (!e)
+            continue;
+        if (S_ISDIR(e->mode) || !path_listing_add(old, e))
+            return false;
+        s->bytes -= strlen(e->path) + (S_ISLNK(e->mode) ? e->size : 0);
+    }
+    if (scan_touched(s, &v->touched))
+        return false;
+    n = v->listing.n - old->n + s->listing.n;
+    return n <= TOKEN_NAMES_MAX && has_room(vs, v, n, s->bytes);
+}
+
+/* Only the files of the last change keep their contents. */
+static void drop_contents(struct view *v)
+{
+    for (size_t i = 0; i < v->n_changed; i++) {
+        struct path_entry *e = &v->listing.list[v->changed[i]];
+
+        if (S_ISREG(e->mode)) {
+            free(e->content);
+            e->content = NULL;
+        }
+    }
+}
+
+static int take_touched(struct views *vs, struct view *v, struct scan *s,
+                        const struct path_listing *old, bool *differs)
+{
+    const size_t n_before = v->listing.n;
+    struct buf changed = {0};
+    bool has_removed = false;
+    int err = find_differences(v, old, &s->listing, s->rev, &changed, &has_removed);
+    size_t *indexes = (size_t *)changed.data;
+
+    drop_contents(v);
+    for (size_t i = 0; i < old->n; i++)
+        if (!path_listing_find(&s->listing, old->list[i].path))
+            path_listing_remove(&v->listing, path_listing_find(&v->listing, old->list[i].path));
+    for (size_t i = 0; !err && i < s->listing.n; i++)
+        err = path_listing_put(&v->listing, &s->listing.list[i]) ? 0 : QE_NOMEM;
+    for (size_t i = 0; !err && i < changed.len / sizeof *indexes; i++)
+        indexes[i] = (size_t)(path_listing_find(&v->listing, s->listing.list[indexes[i]].path) -
+                              v->listing.list);
+    count_size(vs, v, n_before, s->bytes);
+    *differs = note_scan(v, s, &changed, has_removed);
+    return err;
+}
+
+int view_walk(struct views *vs, struct view *v, int64_t rev, bool *differs)
+{
+    struct scan s = {.reader = vs->reader, .rev = rev, .old = &v->listing};
+    struct path_listing old = {0};
+    int err;
+
+    *differs = false;
+    if (!v->needs_full_scan && read_touched(vs, v, &s, &old))
+        err = take_touched(vs, v, &s, &old, differs);
+    else
+        err = walk_all(vs, v, rev, differs);
+    scan_fini(&s);
+    path_listing_fini(&old);
     if (err == QE_STALE)
         return err;
-    v->is_woken = false;
+    v->is_woken = v->needs_full_scan = false;
+    path_listing_fini(&v->touched);
     v->err = err;
     if (err == QE_2BIG || err == QE_NOSPC)
         v->kept_until_ns = clock_boottime_ns() + TOO_LARGE_FOR_NS;
@@ -262,6 +392,7 @@ int views_use(struct views *vs, const char *path, int64_t rev, struct view **out
             free(v);
             return QE_NOMEM;
         }
+        v->needs_full_scan = true;
         err = view_walk(vs, v, rev, &differs);
         v->changed_rev = v->whole_rev = rev;
     }
@@ -282,6 +413,7 @@ static void empty(struct views *vs, struct view *v)
     v->bytes = 0;
     path_listing_fini(&v->listing);
     path_listing_fini(&v->above);
+    path_listing_fini(&v->touched);
     while (v->n_removed)
         free(v->removed[--v->n_removed].path);
 }

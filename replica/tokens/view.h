@@ -1,5 +1,6 @@
 /* A view is the listing of one path, shared by all its followers. An event of the store wakes the
- * views that it may concern, and these are walked again. They belong to the token server's thread.
+ * views that it may concern, and these read again what it names, or else all. They belong to the
+ * token server's thread.
  */
 #ifndef QFS_REPLICA_TOKENS_VIEW_H
 #define QFS_REPLICA_TOKENS_VIEW_H
@@ -11,6 +12,7 @@
 
 enum {
     VIEW_REMOVED_MAX = 1000,
+    VIEW_TOUCHED_MAX = 128,        /* with more changed names in a round, all are read */
     VIEW_INLINE_MAX = 4096,        /* of a file that comes with its entry */
     VIEW_INLINE_BYTES = 64 << 10,  /* of all such files in one change */
     VIEW_BYTES_MAX = 32 << 20,     /* of the paths and links of one view */
@@ -42,6 +44,8 @@ struct view {
     bool is_removal;     /* it was a plain removal, and nothing else differed */
 
     bool is_woken;
+    bool needs_full_scan;
+    struct path_listing touched; /* the names of the events; `ino` is that of the directory */
     bool woke_by_removal;
     bool woke_by_hurry; /* a revision with --now has changed a name in it */
     int err;            /* of the last walk: it is of no use any more. QE_2BIG: it is too large */
@@ -93,6 +97,8 @@ struct scan {
 };
 
 int scan(struct scan *s, const char *path); /* a path that is missing has no entries */
+/* Reads only the names of view.touched. QE_ISDIR: one of them is a directory. */
+int scan_touched(struct scan *s, const struct path_listing *touched);
 void scan_fini(struct scan *s);
 
 #endif

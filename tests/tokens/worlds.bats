@@ -82,6 +82,25 @@ ask_of_refusal() {
     grep 'revision N was refused' said-a
 }
 
+@test "a member reads all names of a path again only if a directory changes" {
+    local change
+    needs_failpoints
+    allow_log 'parts: '
+    QUORUMFS_FAILPOINTS=tokens.rescan=error make_world a
+    cd "$QFS_ROOT"
+    mkdir -p ma/in/d
+    quorumfs token create web --read in -o web --mount ma
+    "$QUORUMFS" follow in live --plain --state state --token-file web >/dev/null 2>log 3>&- &
+    followers+=("$!")
+    for change in : 'echo 1 >a' 'echo 2 >a' 'ln -s a link' 'mv a d/b' 'rm link'; do
+        env -C ma/in sh -c "$change"
+        wait_until 60 diff -r --no-dereference ma/in live
+    done
+    same failures "$(grep -i 'input/output' log)" ''
+    mkdir ma/in/new
+    wait_until 60 grep -i 'input/output' log
+}
+
 # bats test_tags=long
 @test "the control: without any one rule for waking, a listing goes wrong" {
     local rule

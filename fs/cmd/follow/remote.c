@@ -30,8 +30,7 @@ struct remote {
     const struct mirror *mirror;
     struct path_listing listing;
     size_t fetched_from, fetched_to; /* the entries of the last batch */
-    uint64_t state_sum;              /* of the listing */
-    int64_t state_ns;                /* when it was first seen so */
+    int64_t state_ns;                /* when the listing has last changed */
     struct token_conn
         requests;    /* a second connection, for a revision with --now that is not the newest */
     int64_t hurried; /* the last such revision that is known */
@@ -115,19 +114,6 @@ static int connect_anew(struct remote *r)
 
 /* ---- Listings ---- */
 
-static uint64_t sum_of(const struct path_listing *conn)
-{
-    uint64_t sum = 1;
-
-    for (const struct path_entry *e = conn->list; e && e < conn->list + conn->n; e++) {
-        const uint64_t facts[] = {listing_hash(e->path, strlen(e->path)), e->mode, e->uid, e->gid,
-                                  e->hash};
-
-        sum += listing_hash(facts, sizeof facts);
-    }
-    return sum;
-}
-
 static void note_touched(void *data, const char *path)
 {
     source_touch(data, path, NULL);
@@ -179,9 +165,8 @@ static int ask(struct remote *r, int wait_ms, struct source_news *news)
     s->seen = got.rev;
     if (got.is_whole)
         source_forget_touched(s, true);
-    if (r->state_sum != sum_of(&r->listing))
+    if (got.differs || !r->state_ns)
         r->state_ns = clock_boottime_ns();
-    r->state_sum = sum_of(&r->listing);
     *news = (struct source_news){.rev = got.rev,
                                  .age_ns = clock_boottime_ns() - r->state_ns,
                                  .is_removal = got.is_removal,
