@@ -82,6 +82,7 @@ add_library(qfs_fs STATIC
     cmd/follow/attrs.c
     cmd/follow/built.c
     cmd/follow/clone.c
+    cmd/follow/dir_watch.c
     cmd/follow/edits.c
     cmd/follow/follow.c
     cmd/follow/hangup.c
@@ -92,6 +93,7 @@ add_library(qfs_fs STATIC
     cmd/follow/mounted.c
     cmd/follow/options.c
     cmd/follow/plain.c
+    cmd/follow/plain_confirm.c
     cmd/follow/plain_plan.c
     cmd/follow/remote.c
     cmd/follow/shelf.c

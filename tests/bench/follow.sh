@@ -1,9 +1,10 @@
 #!/bin/bash
-# follow.sh [ROUNDS]: what one changed file among 10,000 costs `quorumfs follow`, with the files in
-# 1, 100 and 1,000 directories. The copy is below TMPDIR (/var/tmp). Needs root, /dev/fuse and a
-# release build. Never fails on a figure.
+# follow.sh [ROUNDS [DIRECTORIES...]]: what one changed file among 2,000 and among 20,000 costs
+# `quorumfs follow` and its member, with the files in 1, 100 and 1,000 directories. The copy is below
+# TMPDIR (/var/tmp). Needs root, /dev/fuse, the port PORT (7399) and a release build. Never fails on a
+# figure.
 set -eu
-ROUNDS=${1:-9}
+ROUNDS=${1:-9} DIRECTORIES=${*:2}
 QUORUMFS=${QUORUMFS:-$(cd "$(dirname "$0")/../.." && pwd)/build/shipped/fs/quorumfs}
 
 WORK=$(mktemp -d "${TMPDIR:-/var/tmp}/quorumfs-bench.XXXXXX")
@@ -17,7 +18,7 @@ trap clean_up EXIT
 trap 'exit 130' INT TERM
 
 now_ms() { echo $((${EPOCHREALTIME/[.,]/} / 1000)); }
-processor_ms() { awk '{ print int($1 / 1e6) }' "/proc/$follower/schedstat"; }
+processor_us() { awk '{ ns += $1 } END { print int(ns / 1e3) }' "/proc/$1"/task/*/schedstat; }
 median() { printf '%s\n' "$@" | sort -n | sed -n "$((($# + 1) / 2))p"; }
 
 # The follower has done all its work when it waits for the next change.
@@ -25,32 +26,51 @@ await_rest() {
     until [[ $(<"/proc/$follower/wchan") == *poll* ]]; do sleep 0.05; done
 }
 
-# measure DIRECTORIES
-measure() {
-    local tree=$MNT/in$1 dirs=(.) delays=() costs=() i began used
-    [ "$1" = 1 ] || mapfile -t dirs < <(seq -f 'd%g' "$1")
-    mkdir -p "${dirs[@]/#/$WORK/src$1/}"
-    for ((i = 0; i < 10000; i++)); do printf '%256d' $i >"$WORK/src$1/${dirs[i % $1]}/f$i.conf"; done
-    "$QUORUMFS" publish "$WORK/src$1" "$tree" >/dev/null
+fill() { # fill FILES DIRECTORIES
+    local i
+    path=in$1-$2 dirs=(.)
+    [ "$2" = 1 ] || mapfile -t dirs < <(seq -f 'd%g' "$2")
+    mkdir -p "${dirs[@]/#/$WORK/$path/}"
+    for ((i = 0; i < $1; i++)); do printf '%256d' $i >"$WORK/$path/${dirs[i % $2]}/f$i.conf"; done
+    "$QUORUMFS" publish "$WORK/$path" "$MNT/$path" >/dev/null
+    "$QUORUMFS" token create "$path" --read "$path" -o "$WORK/$path.token" --mount "$MNT" >/dev/null
+}
 
-    exec 3< <(exec "$QUORUMFS" follow "$tree" "$WORK/live$1")
+measure() { # measure NAME PATH [OPTION...]
+    local delays=() own=() members=() i began used member_used
+    exec 3< <(exec "$QUORUMFS" follow "$2" "$WORK/live" --state "$WORK/state" "${@:3}")
     follower=$!
     read -r -u 3
     await_rest
     for ((i = 0; i < ROUNDS; i++)); do
-        used=$(processor_ms)
-        echo changed >"$tree/${dirs[i % $1]}/f$i.conf"
+        used=$(processor_us $follower) member_used=$(processor_us "$member")
+        echo "$1" >"$MNT/$path/${dirs[i % ${#dirs[@]}]}/f$i.conf"
         began=$(now_ms)
         read -r -u 3 # "revision N is in use"
         delays+=($(($(now_ms) - began)))
         await_rest
-        costs+=($(($(processor_ms) - used)))
+        own+=($(($(processor_us $follower) - used)))
+        members+=($(($(processor_us "$member") - member_used)))
     done
     kill "$follower"
+    wait "$follower" || true
     follower=
-    echo "directories: $1; in use after $(median "${delays[@]}") ms; processor time $(median "${costs[@]}") ms"
+    rm -rf "$WORK"/{live,state}
+    row "$directories" "$files" "$1" "$(median "${delays[@]}")" "$(median "${own[@]}")" "$(median "${members[@]}")"
 }
 
+row() { printf '%11s %6s  %-15s %16s %16s %14s\n' "$@"; }
+
 mkdir "$MNT"
+"$QUORUMFS" init "$WORK/data" --listen "127.0.0.1:${PORT:-7399}" >/dev/null
 "$QUORUMFS" mount "$WORK/data" "$MNT" >/dev/null
-for directories in 1 100 1000; do measure "$directories"; done
+member=$(sed -n 's/^pid: *//p' "$MNT/.quorum/status")
+row directories files follower 'in use after, ms' 'follower, CPU us' 'member, CPU us'
+for directories in ${DIRECTORIES:-1 100 1000}; do
+    for files in 2000 20000; do
+        fill $files "$directories"
+        measure '--plain, mount' "$MNT/$path" --plain
+        measure '--plain, token' "$path" --plain --token-file "$WORK/$path.token"
+        measure 'links, mount' "$MNT/$path"
+    done
+done

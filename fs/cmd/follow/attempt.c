@@ -67,15 +67,28 @@ static int open_tree(struct follower *f, int64_t rev, struct attempt *a)
                  : wrap_file(f, a, &e, &st, name);
 }
 
-int attempt_compare(struct follower *f, int64_t rev, struct attempt *a)
+/* Whether DIR has no local edits, and only a few files change. */
+static bool is_small(struct plain *p, const struct changes *changes)
+{
+    enum { FEW = 1000 };
+
+    for (size_t i = 0; i < changes->n; i++)
+        if (i == FEW || changes->list[i].type == S_IFDIR)
+            return false;
+    return dir_watch_read(&p->watch, &p->manifest) && !p->watch.touched.entries;
+}
+
+static int compare_revision(struct follower *f, int64_t rev, struct attempt *a)
 {
     struct source *s = f->source;
     struct side_entry e;
     struct stat st;
     int status;
 
-    if (source_compares_all(s))
+    if (source_compares_all(s)) {
+        dir_watch_stop(&f->plain.watch);
         mirror_begin_anew(&f->mirror);
+    }
     *a = (struct attempt){.old = mirror_side(&f->mirror, s->path),
                           .new = {.root = -1,
                                   .top = "",
@@ -87,7 +100,7 @@ int attempt_compare(struct follower *f, int64_t rev, struct attempt *a)
         .c = f->c, .old = &a->old, .new = &a->new, .owners = true, .plain = true};
     if (!source_compares_all(s) && side_stat(&a->old, s->path, &e, &st)) {
         source_forget_touched(s, true);
-        return attempt_compare(f, rev, a);
+        return compare_revision(f, rev, a);
     }
     status = open_tree(f, rev, a);
     if (!status)
@@ -101,6 +114,22 @@ int attempt_compare(struct follower *f, int64_t rev, struct attempt *a)
         modes_warn_of_closing(a);
     changes_prefetch(&a->new, &a->k.changes);
     return status;
+}
+
+/* While DIR is watched, the rounds do not look for edits of the hidden copy. That has to be made up
+ * for before all of that copy is installed. */
+int attempt_compare(struct follower *f, int64_t rev, struct attempt *a)
+{
+    const int status = compare_revision(f, rev, a);
+
+    if (status || !f->plain.watch.is_on || is_small(&f->plain, &a->k.changes))
+        return status;
+    dir_watch_stop(&f->plain.watch);
+    if (!mirror_is_edited(&f->mirror))
+        return 0;
+    attempt_fini(a);
+    source_forget_touched(f->source, true);
+    return compare_revision(f, rev, a);
 }
 
 void attempt_fini(struct attempt *a)

@@ -224,6 +224,22 @@ int clone_change(struct comparison *k, struct side *to)
                  : 0;
 }
 
+int clone_link_changes(const struct changes *changes, struct side *from, struct side *to)
+{
+    for (size_t i = 0; i < changes->n; i++) {
+        const struct change *x = &changes->list[i];
+        struct side_entry source, e;
+        int error = side_find(from, x->path, &source);
+
+        if (error || (error = side_find(to, x->path, &e)))
+            return error;
+        if ((x->kind != CHANGE_ADDED && unlinkat(e.dir, e.name, 0)) ||
+            (x->kind != CHANGE_REMOVED && linkat(source.dir, source.name, e.dir, e.name, 0)))
+            return errno;
+    }
+    return 0;
+}
+
 int clone_flush(const struct changes *changes, struct side *copy)
 {
     int error = changes->n > FEW_FLUSHES ? E2BIG : 0;

@@ -23,6 +23,8 @@ int clone_put(const struct side_entry *e, const struct stat *st, struct buf *con
 
 /* Fills the empty directory `to_name` with all that is in `from_name`, and flushes it. */
 int clone_link(int from, const char *from_name, int to, const char *to_name);
+/* Makes these changes, which name no directory, by links to the files of `from`. */
+int clone_link_changes(const struct changes *changes, struct side *from, struct side *to);
 /* Flushes what clone_change has written. The root of the side must not be opened with O_PATH. */
 int clone_flush(const struct changes *changes, struct side *copy);
 /* Removes a name with all that is below it. */

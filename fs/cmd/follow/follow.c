@@ -233,7 +233,7 @@ static int use_good(struct follower *f, bool must_reload)
     if (status)
         plain_note_reload(&f->plain);
     else
-        plain_confirm(&f->plain);
+        plain_confirm(&f->plain, m);
     mirror_has_gone_back(m);
     return status;
 }
@@ -251,7 +251,7 @@ static bool go_back_to_originals(struct follower *f)
         return true;
     }
     if (!has_restored)
-        (void)plain_install(&f->plain, &f->mirror);
+        (void)plain_install(&f->plain, &f->mirror, NULL);
     return false;
 }
 
@@ -292,7 +292,7 @@ static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for
         return status;
     status = mirror_switch(m, k);
     if (!status)
-        status = plain_install(&f->plain, m);
+        status = plain_install(&f->plain, m, k);
     if (status) {
         (void)go_back(f, k);
         return status;
@@ -302,13 +302,13 @@ static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for
     if (!status && f->opt.reload.command && !f->plain.c)
         built_record(m, k);
     if (!status)
-        status = mirror_confirm(m);
+        status = mirror_confirm(m, f->plain.watch.is_on ? k : NULL);
     if (status) {
         *for_good = go_back(f, k);
         f->awaits_service = !*m->good && !*for_good;
         return status;
     }
-    plain_confirm(&f->plain);
+    plain_confirm(&f->plain, m);
     f->owes_reload = false;
     printf("revision %" PRId64 " is in use\n", rev);
     return 0;
@@ -363,7 +363,7 @@ static void take_or_refuse(struct follower *f, struct comparison *k, int status)
         buf_clear(&f->refusal);
     if (!status && f->owes_reload && (k->changes.n == 0 || clock_boottime_ns() < due_ns(f)))
         status = use_good(f, true);
-    else if (!status && f->plain.c && *f->mirror.good &&
+    else if (!status && f->plain.c && !f->plain.watch.is_on && *f->mirror.good &&
              (k->changes.n == 0 || clock_boottime_ns() < due_ns(f)))
         status = use_good(f, false); /* local edits are in DIR, and not in the good copy */
     if (!status && k->changes.n > 0 && clock_boottime_ns() < due_ns(f)) {
@@ -402,6 +402,7 @@ static bool finds_hurried(struct follower *f)
 static void try_newest(struct follower *f)
 {
     struct attempt a;
+    bool keeps_directories;
     int status;
 
     if (has_older_hurry(f) && !f->refused_sum && try_older_hurry(f))
@@ -412,8 +413,10 @@ static void try_newest(struct follower *f)
         try_newest(f);
         return;
     }
+    keeps_directories = f->plain.watch.is_on;
     take_or_refuse(f, &a.k, status);
-    modes_check_directories(f, a.k.changes.n > 0 || !f->c->option[CLIENT_ONCE]);
+    if (!keeps_directories)
+        modes_check_directories(f, a.k.changes.n > 0 || !f->c->option[CLIENT_ONCE]);
     fflush(stdout);
     attempt_fini(&a);
 }
@@ -471,7 +474,7 @@ static int follow_round(struct follower *f)
     int64_t until_ns;
     int status;
 
-    if (clock_boottime_ns() >= f->next_ns && !source_compares_all(s) &&
+    if (clock_boottime_ns() >= f->next_ns && !source_compares_all(s) && !f->plain.watch.is_on &&
         mirror_is_edited(&f->mirror))
         source_forget_touched(s, true);
     if (f->plain.manifest.root && !f->refusal.len && access(f->plain.manifest.root, F_OK))
@@ -683,6 +686,7 @@ int client_follow(struct client *c)
     manifest_fini(&f.changed);
     follow_options_fini(&f.opt);
     mirror_close(&f.mirror);
+    dir_watch_stop(&f.plain.watch);
     manifest_fini(&f.plain.manifest);
     if (ending) {
         signal(ending, SIG_DFL);

@@ -40,7 +40,8 @@ struct attempt {
     struct path_listing one_file;
 };
 
-/* Compares a revision with the good copy. 0 or an exit status; attempt_fini in every case. */
+/* Compares a revision with the good copy. 0 or an exit status; attempt_fini in every case. The
+ * watch of --plain stays on only if installing just these changes is enough. */
 int attempt_compare(struct follower *f, int64_t rev, struct attempt *a);
 void attempt_fini(struct attempt *a);
 /* Whether the good copy has something that the reload has built. */

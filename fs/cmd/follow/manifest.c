@@ -1,5 +1,6 @@
 /* The file has records that end with a NUL. The first is "1 DIRTY ROOT", and each other one
- * "DIRECTORY SOURCE TARGET SAVED PATH". */
+ * "DIRECTORY SOURCE TARGET SAVED PATH". The stamps are written with leading zeros, so that they can
+ * be overwritten in place. */
 #include "fs/cmd/follow/manifest.h"
 
 #include <assert.h>
@@ -9,11 +10,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "fs/cmd/base/path.h"
 #include "replica/tokens.h"
 #include "store/base/fds.h"
+
+#define STAMPS "%020" PRIu64 " %020" PRIu64
+
+enum { SECOND_FIELD = 2 }; /* its offset in a record */
 
 struct manifest_entry *manifest_find(const struct manifest *m, const char *path)
 {
@@ -31,6 +37,7 @@ struct manifest_entry *manifest_add(struct manifest *m, const char *path)
         return e;
     e = client_memory(calloc(1, sizeof *e + strlen(path) + 1));
     memcpy(e->path, path, strlen(path) + 1);
+    m->file_size = 0;
     HASH_ADD_STR(m->entries, path, e);
     client_memory(e->hh.tbl);
     return e;
@@ -39,6 +46,7 @@ struct manifest_entry *manifest_add(struct manifest *m, const char *path)
 void manifest_remove(struct manifest *m, struct manifest_entry *e)
 {
     assert(m->entries);
+    m->file_size = 0;
     HASH_DEL(m->entries, e);
     free(e);
 }
@@ -113,7 +121,7 @@ int manifest_load(struct client *c, const char *state, struct manifest *out)
     return error;
 }
 
-int manifest_save(struct client *c, const char *state, const struct manifest *m)
+int manifest_save(struct client *c, const char *state, struct manifest *m)
 {
     const int dir = open(state, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     const int fd = dir < 0 ? -1
@@ -123,9 +131,11 @@ int manifest_save(struct client *c, const char *state, const struct manifest *m)
     struct buf text = {0};
     int err = buf_printf(&text, "1 %d %s%c", m->is_dirty, m->root, 0);
 
-    for (const struct manifest_entry *e = m->entries; !err && e; e = e->hh.next)
-        err = buf_printf(&text, "%d %" PRIu64 " %" PRIu64 " %" PRId64 " %s%c", e->is_directory,
-                         e->source, e->target, e->saved, e->path, 0);
+    for (struct manifest_entry *e = m->entries; !err && e; e = e->hh.next) {
+        e->offset = text.len;
+        err = buf_printf(&text, "%d " STAMPS " %" PRId64 " %s%c", e->is_directory, e->source,
+                         e->target, e->saved, e->path, 0);
+    }
     client_memory(err ? NULL : c);
     if (!error)
         error = fds_write_all(fd, text.data, text.len);
@@ -135,6 +145,37 @@ int manifest_save(struct client *c, const char *state, const struct manifest *m)
         close(fd);
     if (dir >= 0)
         close(dir);
+    m->file_size = error ? 0 : text.len;
     buf_fini(&text);
     return error;
+}
+
+static bool overwrite(int fd, const struct manifest *m, const struct manifest *names)
+{
+    struct stat st;
+
+    if (fstat(fd, &st) || (size_t)st.st_size != m->file_size)
+        return false;
+    for (const struct manifest_entry *name = names->entries; name; name = name->hh.next) {
+        const struct manifest_entry *e = manifest_find(m, name->path);
+        char text[64];
+        const int len = e ? snprintf(text, sizeof text, STAMPS, e->source, e->target) : 0;
+
+        if (e && pwrite(fd, text, (size_t)len, (off_t)e->offset + SECOND_FIELD) != len)
+            return false;
+    }
+    return pwrite(fd, m->is_dirty ? "1" : "0", 1, SECOND_FIELD) == 1 && !fsync(fd);
+}
+
+int manifest_update(struct client *c, const char *state, struct manifest *m,
+                    const struct manifest *names)
+{
+    const int fd = m->file_size ? open(client_format(c, "%s/manifest", state),
+                                       O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
+                                : -1;
+    const bool is_done = fd >= 0 && overwrite(fd, m, names);
+
+    if (fd >= 0)
+        close(fd);
+    return is_done ? 0 : manifest_save(c, state, m);
 }

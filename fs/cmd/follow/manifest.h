@@ -15,6 +15,7 @@ struct manifest_entry {
     /* edits_stamp of the copy's file and of the installed one, when both were last right; or 0 */
     uint64_t source, target;
     int64_t saved; /* the folder in saved/ that has what was there before; or 0 */
+    size_t offset; /* of its record in the file */
     char path[];   /* below the root, which is "" */
 };
 
@@ -22,12 +23,17 @@ struct manifest {
     char *root;    /* owned; absolute; NULL: nothing was installed yet */
     bool is_dirty; /* files may have changed since the last good reload */
     struct manifest_entry *entries;
+    size_t file_size; /* as this process has saved it; 0: it has not, or the names have changed */
 };
 
 /* These return 0 or an errno. `state` is the state directory. EBADMSG: the file is damaged. */
 int manifest_load(struct client *c, const char *state, struct manifest *out);
 int manifest_save(struct client *c, const char *state,
-                  const struct manifest *m); /* atomically and durably */
+                  struct manifest *m); /* atomically and durably */
+/* Cheaper, if only `is_dirty` and the stamps of these names have changed. A crash may leave wrong
+ * stamps, which only make the next start compare those files. */
+int manifest_update(struct client *c, const char *state, struct manifest *m,
+                    const struct manifest *names);
 
 struct manifest_entry *manifest_find(const struct manifest *m, const char *path);
 struct manifest_entry *manifest_add(struct manifest *m, const char *path); /* or finds it */

@@ -325,8 +325,24 @@ int mirror_switch(struct mirror *m, const struct comparison *k)
     return error ? cannot(m, "make the links in", error) : 0;
 }
 
-int mirror_confirm(struct mirror *m)
+/* After a failure the copy is swept, and mirror_make_draft makes another. */
+static void reuse_as_draft(struct mirror *m, const char *copy, const struct comparison *k)
 {
+    struct side from = side_of(m, m->good, k->old->top), to = side_of(m, copy, k->old->top);
+
+    if (!clone_link_changes(&k->changes, &from, &to) && !clone_flush(&k->changes, &to)) {
+        snprintf(m->draft, sizeof m->draft, "%s", copy);
+        m->draft_tried = true;
+    }
+    side_forget(&from);
+    side_forget(&to);
+}
+
+int mirror_confirm(struct mirror *m, const struct comparison *reuse)
+{
+    char old[MIRROR_NAME_SIZE];
+
+    memcpy(old, m->good, sizeof old);
     if (unlinkat(m->shelf.fd, BACK, 0))
         return cannot(m, "write to", errno);
     memcpy(m->good, m->next, sizeof m->good);
@@ -334,6 +350,8 @@ int mirror_confirm(struct mirror *m)
     m->links_differ = false;
     if (fsync(m->shelf.fd))
         client_warn("cannot flush \"%s\": %s", m->shelf.path, strerror(errno));
+    else if (reuse) /* no crash can lead back to the old copy now */
+        reuse_as_draft(m, old, reuse);
     return 0;
 }
 

@@ -19,6 +19,8 @@
  * A copy needs a hard link for each file. The draft gets these links while the follower is idle, so
  * that a change waits only for its own files. An old copy is never used again, although that would
  * save the links: a program may still work in it or watch it, and would meet unchecked files there.
+ * The hidden copies of --plain are the exception, if no check runs in them. They also have no links
+ * at the top.
  *
  * Functions that return an int return 0 or an exit status. */
 #ifndef QFS_FS_CMD_FOLLOW_MIRROR_H
@@ -72,7 +74,9 @@ void mirror_drop_draft(struct mirror *m);
 /* Makes m->next from mirror_side and k->changes, and writes it to the disk. */
 int mirror_prepare(struct mirror *m, struct comparison *k, int64_t rev);
 int mirror_switch(struct mirror *m, const struct comparison *k);
-int mirror_confirm(struct mirror *m);
+/* Unless `reuse` is NULL, the old copy gets these changes too, and becomes the draft. They must
+ * name no directory. */
+int mirror_confirm(struct mirror *m, const struct comparison *reuse);
 bool mirror_has_switched(const struct mirror *m); /* the copy in use is not the good one */
 /* Undoes the switch that `k` has led to; NULL: that is not known. Without a good copy, the new one
  * stays in use, and is not confirmed. */

@@ -19,7 +19,6 @@
 #include "fs/cmd/base/trees.h"
 #include "fs/cmd/follow/attrs.h"
 #include "fs/cmd/follow/clone.h"
-#include "fs/cmd/follow/edits.h"
 #include "fs/cmd/follow/plain_internal.h"
 #include "fs/cmd/follow/state_dir.h"
 #include "fs/cmd/follow/walk.h"
@@ -69,6 +68,7 @@ static int open_state(struct plain *p, int cause, struct mirror *m, bool *interr
                            p->state);
     if (mirror_open(c, p->copies, m, interrupted))
         return OPTS_EXIT_FAILED;
+    dir_watch_stop(&p->watch);
     manifest_fini(&p->manifest);
     error = manifest_load(c, p->state, &p->manifest);
     if (error && error != ENOENT)
@@ -153,8 +153,7 @@ static void mark(struct install *in, const struct side_entry *e, const char *pat
     attrs_set(e, PLAIN_PATH_XATTR, &hash, sizeof hash);
 }
 
-/* Whether some follower has written the file under this path. */
-static bool is_marked(struct install *in, const struct side_entry *e, const char *path)
+bool plain_is_marked(struct install *in, const struct side_entry *e, const char *path)
 {
     const uint64_t hash = mark_of(in, path);
     char value[XATTR_SIZE_MAX];
@@ -290,7 +289,7 @@ static int remove_name(struct install *in, const struct manifest_entry *x)
     struct side_entry e;
     int error = side_find(&in->target, x->path, &e);
 
-    if (!error && x->saved && !x->is_directory && !is_marked(in, &e, x->path) &&
+    if (!error && x->saved && !x->is_directory && !plain_is_marked(in, &e, x->path) &&
         is_saved(in, x->path, x->saved))
         return 0; /* the original was never replaced, and a full disk has no space for a copy */
     if (!error && x->saved && !x->is_directory &&
@@ -446,7 +445,8 @@ static void remove_unwanted(struct install *in, bool only_in_the_way)
 
     for (int flushes = 0; flushes < 2; flushes++) {
         side_forget(&in->target);
-        for (struct manifest_entry *x = m->entries, *next; x && goes_on(in); x = next) {
+        for (struct manifest_entry *x = plain_first_removable(in), *next; x && goes_on(in);
+             x = next) {
             int error;
 
             next = x->hh.next;
@@ -464,7 +464,8 @@ static void remove_unwanted(struct install *in, bool only_in_the_way)
 
 static int change_names(struct install *in)
 {
-    manifest_sort(&in->p->manifest);
+    if (!in->p->watch.is_on) /* else no directory is removed */
+        manifest_sort(&in->p->manifest);
     take_steps(in, stage);
     remove_unwanted(in, true);
     take_steps(in, rename_into_place);
@@ -550,7 +551,7 @@ static int save_removed(struct install *in)
     for (size_t i = 0; !status && i < in->n_steps; i++)
         if (!S_ISREG(in->steps[i].wanted.st_mode))
             status = save_if_file(in, in->steps[i].path);
-    for (const struct manifest_entry *x = in->p->manifest.entries; !status && x; x = x->hh.next)
+    for (const struct manifest_entry *x = plain_first_removable(in); !status && x; x = x->hh.next)
         if (!x->is_wanted)
             status = save_if_file(in, x->path);
     return status;
@@ -558,7 +559,9 @@ static int save_removed(struct install *in)
 
 static int save_manifest(struct plain *p)
 {
-    const int error = manifest_save(p->c, p->state, &p->manifest);
+    const int error = p->watch.is_on
+                          ? manifest_update(p->c, p->state, &p->manifest, &p->watch.touched)
+                          : manifest_save(p->c, p->state, &p->manifest);
 
     return error ? client_fail(p->c, "cannot write to \"%s\": %s", p->state, strerror(error)) : 0;
 }
@@ -606,7 +609,7 @@ static bool changes_anything(const struct install *in)
     for (size_t i = 0; i < in->n_steps; i++)
         if (!in->steps[i].is_same)
             return true;
-    for (const struct manifest_entry *x = in->p->manifest.entries; x; x = x->hh.next)
+    for (const struct manifest_entry *x = plain_first_removable(in); x; x = x->hh.next)
         if (!x->is_wanted)
             return true;
     return false;
@@ -614,19 +617,17 @@ static bool changes_anything(const struct install *in)
 
 /* ---- An installation ---- */
 
-static int install_begin(struct plain *p, struct install *in)
+int plain_install_begin(struct plain *p, struct install *in)
 {
     const char *root = p->manifest.root, *name = strrchr(root, '/') + 1;
 
     *in = (struct install){
         .p = p, .copy = {.root = -1, .top = ""}, .target = {.top = "", .name = *name ? name : "."}};
     in->target.root = symlinks_open_parent(p->c, root);
-    for (struct manifest_entry *x = p->manifest.entries; x; x = x->hh.next)
-        x->is_wanted = false;
     return in->target.root < 0 ? plain_fail(in, "make", "", errno) : 0;
 }
 
-static void install_end(struct install *in)
+void plain_install_end(struct install *in)
 {
     for (size_t i = 0; i < in->n_steps; i++)
         free(in->steps[i].path);
@@ -637,21 +638,24 @@ static void install_end(struct install *in)
     buf_fini(&in->other);
 }
 
-static int install(struct plain *p, const struct mirror *m, bool is_way_back)
+static int install(struct plain *p, const struct mirror *m, const struct comparison *k,
+                   bool is_way_back)
 {
     struct install in;
     int status;
 
     if (!p->manifest.root)
         return 0;
-    status = install_begin(p, &in);
+    if (!k)
+        dir_watch_stop(&p->watch);
+    status = plain_install_begin(p, &in);
     in.is_way_back = is_way_back;
     if (!status && p->manifest.is_dirty)
         remove_temporaries(&in);
     if (!status && (in.copy.root = openat(m->fd, MIRROR_DATA, OPEN_DIRECTORY)) < 0)
         status = client_fail(p->c, "cannot read \"%s\": %s", m->dir, strerror(errno));
     if (!status)
-        status = plain_plan(&in);
+        status = p->watch.is_on ? plain_plan_changes(&in, k) : plain_plan(&in);
     if (!status && !is_way_back)
         status = plain_check_pinned(&in);
     if (!status && !is_way_back && p->opt->preserves)
@@ -662,14 +666,14 @@ static int install(struct plain *p, const struct mirror *m, bool is_way_back)
         status = claim_in_turn(&in, changes_anything(&in));
     if (!status)
         status = change_names(&in);
-    install_end(&in);
+    plain_install_end(&in);
     state_dir_note_target(p->c, p->state, p->manifest.root);
     return status;
 }
 
-int plain_install(struct plain *p, const struct mirror *m)
+int plain_install(struct plain *p, const struct mirror *m, const struct comparison *k)
 {
-    const int status = install(p, m, false);
+    const int status = install(p, m, k, false);
 
     if (!status && p->c)
         p->needs_reload = true;
@@ -678,7 +682,7 @@ int plain_install(struct plain *p, const struct mirror *m)
 
 int plain_restore(struct plain *p, const struct mirror *m)
 {
-    return install(p, m, true);
+    return install(p, m, NULL, true);
 }
 
 static int find_foreign(void *data, int dir, const char *name)
@@ -700,65 +704,11 @@ int plain_uninstall(struct plain *p, bool *has_changed, bool *has_restored)
                     walk_entries(AT_FDCWD, p->manifest.root, find_foreign, &p->manifest) == EEXIST);
     if (!*has_changed)
         return 0;
-    status = install_begin(p, &in);
+    status = plain_install_begin(p, &in);
     in.is_way_back = true;
+    plain_want_all(&in, false);
     if (!status)
         status = change_names(&in);
-    install_end(&in);
+    plain_install_end(&in);
     return status ? status : save_manifest(p);
-}
-
-/* An original that a follower has written, or that equals the tree's file, has come from the same
- * source. So a removal in the tree is meant for it too. */
-static bool has_same_source(struct install *in, const struct manifest_entry *x,
-                            const struct side_entry *e, mode_t mode)
-{
-    const struct side_entry saved = {.dir = AT_FDCWD,
-                                     .name = plain_saved_path(in, x->saved, x->path)};
-
-    if (is_marked(in, &saved, x->path))
-        return true;
-    return !S_ISDIR(mode) && !side_content(e, mode, &in->content) &&
-           !side_content(&saved, mode, &in->other) && in->content.len == in->other.len &&
-           !memcmp(buf_cstr(&in->content), buf_cstr(&in->other), in->other.len);
-}
-
-/* If the manifest cannot be written, the next start only compares and reloads once more. */
-static void make_clean(struct plain *p, bool must_save)
-{
-    int error;
-
-    must_save = must_save || p->manifest.is_dirty;
-    p->manifest.is_dirty = p->needs_reload = false;
-    if (must_save && (error = manifest_save(p->c, p->state, &p->manifest)))
-        client_warn("cannot write to \"%s\": %s", p->state, strerror(error));
-}
-
-void plain_note_reload(struct plain *p)
-{
-    make_clean(p, false);
-}
-
-void plain_confirm(struct plain *p)
-{
-    struct install in;
-    bool differs = false;
-
-    if (!p->manifest.root)
-        return;
-    (void)install_begin(p, &in);
-    for (struct manifest_entry *x = p->manifest.entries; x; x = x->hh.next) {
-        struct side_entry e;
-        struct stat st;
-        const uint64_t stamp =
-            side_stat(&in.target, x->path, &e, &st) ? 0 : edits_stamp(x->path, &st);
-
-        if (x->saved && stamp && !x->target && has_same_source(&in, x, &e, st.st_mode))
-            x->saved = 0;
-        differs = differs || x->target != stamp;
-        x->target = stamp;
-    }
-    install_end(&in);
-    make_clean(p, differs);
-    (void)clone_remove(AT_FDCWD, client_format(p->c, "%s/" PLAIN_REMOVED, p->state));
 }

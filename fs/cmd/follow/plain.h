@@ -6,6 +6,7 @@
 #ifndef QFS_FS_CMD_FOLLOW_PLAIN_H
 #define QFS_FS_CMD_FOLLOW_PLAIN_H
 
+#include "fs/cmd/follow/dir_watch.h"
 #include "fs/cmd/follow/manifest.h"
 #include "fs/cmd/follow/mirror.h"
 #include "fs/cmd/follow/options.h"
@@ -20,6 +21,11 @@ struct plain {
     struct manifest manifest;
     struct manifest *changed; /* gets the names that change in DIR */
     bool needs_reload;        /* the service may have other files than DIR has */
+
+    /* While it is on, DIR has the good copy, but for the names that it reports. */
+    struct dir_watch watch;
+    int watch_error;      /* of its last start */
+    uint64_t foreign_sum; /* of the stamps that the last full plan saw on others' directories */
 };
 
 int plain_begin(struct client *c, const struct follow_options *opt, struct plain *p);
@@ -30,14 +36,16 @@ int plain_open(struct plain *p, struct mirror *m, bool *interrupted);
  * there. */
 int plain_find_root(struct plain *p, bool is_file, const char **name);
 
-/* These do nothing without --plain. The second is for the good copy: it goes on after a failure. */
-int plain_install(struct plain *p, const struct mirror *m);
+/* These do nothing without --plain. While the watch is on, the first looks only at the changes of
+ * `k`, which must name no directory. The second is for the good copy: it goes on after a failure.
+ */
+int plain_install(struct plain *p, const struct mirror *m, const struct comparison *k);
 int plain_restore(struct plain *p, const struct mirror *m);
 /* For a first revision that has failed: removes its files, and puts back those that it has
  * replaced. If DIR had none of its own, all stays. */
 int plain_uninstall(struct plain *p, bool *has_changed, bool *has_restored);
 /* After a good reload. What that has changed in the files stays until they change in the tree. */
-void plain_confirm(struct plain *p);
+void plain_confirm(struct plain *p, const struct mirror *m);
 /* In its place, if DIR does not equal the copy: no reload is owed, and no file counts as right. */
 void plain_note_reload(struct plain *p);
 

@@ -1,4 +1,5 @@
-/* One installation of a copy: plain_plan.c finds its steps, and plain.c takes them. */
+/* One installation of a copy: plain_plan.c finds its steps, plain.c takes them, and plain_confirm.c
+ * records the result. */
 #ifndef QFS_FS_CMD_FOLLOW_PLAIN_INTERNAL_H
 #define QFS_FS_CMD_FOLLOW_PLAIN_INTERNAL_H
 
@@ -35,11 +36,22 @@ struct install {
     size_t n_steps, cap_steps;
     struct buf content, other;
     bool is_way_back;
-    int status; /* of the steps so far */
+    bool may_remove; /* else `is_wanted` of the manifest's entries means nothing */
+    int status;      /* of the steps so far */
 };
 
-/* Changes nothing but the manifest in memory. 0 or an exit status. */
+int plain_install_begin(struct plain *p, struct install *in); /* 0 or an exit status */
+void plain_install_end(struct install *in);
+/* Sets `is_wanted` of all entries of the manifest. */
+void plain_want_all(struct install *in, bool is_wanted);
+/* Where a search of the manifest for unwanted names begins; NULL: it can find none. */
+struct manifest_entry *plain_first_removable(const struct install *in);
+/* Whether some follower has written the file under this path. */
+bool plain_is_marked(struct install *in, const struct side_entry *e, const char *path);
+
+/* These change nothing but the manifest in memory. 0 or an exit status. */
 int plain_plan(struct install *in);
+int plain_plan_changes(struct install *in, const struct comparison *k);
 /* Fails if a file that has to change is immutable or a mount point. */
 int plain_check_pinned(struct install *in);
 void plain_warn_of_readers(struct install *in);

@@ -1,4 +1,5 @@
 /* Compares the copy in use with DIR. */
+#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -107,9 +108,11 @@ static void preserve(struct install *in, const char *path, const struct stat *fo
     s->wanted.st_gid = model.st_gid;
 }
 
-/* `denied` gets what the names below it lose. */
-static int plan_one(struct install *in, const char *path, mode_t *denied, bool *is_directory)
+/* `level` comes with `denied` of the directory above, and gets that of the name itself. */
+static int plan_one(struct level *level, bool *is_directory)
 {
+    struct install *in = level->in;
+    const char *path = level->dir;
     struct manifest_entry *known = manifest_find(&in->p->manifest, path);
     const struct owner *owner = in->p->opt->keeps_owners ? NULL : &in->p->opt->owner;
     struct step s = {.is_foreign = !known};
@@ -125,11 +128,15 @@ static int plan_one(struct install *in, const char *path, mode_t *denied, bool *
         s.wanted.st_uid = owner->uid;
         s.wanted.st_gid = owner->gid;
     }
-    s.wanted.st_mode &= S_ISLNK(s.wanted.st_mode) || in->p->opt->file_mode ? ~0U : ~*denied;
+    s.wanted.st_mode &= S_ISLNK(s.wanted.st_mode) || in->p->opt->file_mode ? ~0U : ~level->denied;
     s.source = edits_stamp(path, &s.wanted);
     s.found = error ? 0 : found.st_mode & S_IFMT;
     *is_directory = S_ISDIR(s.wanted.st_mode);
-    *denied = !known && S_ISDIR(s.found) ? denied_below(&s.wanted, &found) : 0;
+    level->denied = 0;
+    if (!known && S_ISDIR(s.found)) {
+        level->denied = denied_below(&s.wanted, &found);
+        in->p->foreign_sum += in->p->watch.is_on ? 0 : edits_stamp(path, &found);
+    }
     if (check_type(in, path, &s))
         return OPTS_EXIT_FAILED;
     /* Somebody has put a file in the place of the follower's directory, so it is saved. */
@@ -149,30 +156,107 @@ static int plan_one(struct install *in, const char *path, mode_t *denied, bool *
     return 0;
 }
 
+/* For a directory in which something changes. */
+static void warn_of_directory(const struct level *level)
+{
+    if (level->in->p->opt->file_mode)
+        return;
+    if (level->denied)
+        client_warn("\"%s\" is more open than its directory in the tree, so the files in it get "
+                    "narrower modes; --mode overrides that",
+                    full_path(level->in, level->dir));
+}
+
 static int plan_name(void *data, int dir, const char *name)
 {
     const struct level *above = data;
     char *path = path_concat(above->dir, *above->dir || dir != above->in->copy.root ? name : "");
-    struct level below = {above->in, path, above->denied};
+    struct level below = {.in = above->in, .dir = path, .denied = above->denied};
     bool is_directory = false;
-    int error = plan_one(below.in, path, &below.denied, &is_directory) ? ECANCELED : 0;
+    int error = plan_one(&below, &is_directory) ? ECANCELED : 0;
     const size_t n_steps = below.in->n_steps;
 
     if (!error && is_directory)
         error = walk_entries(dir, name, plan_name, &below);
-    if (below.denied && below.in->n_steps > n_steps && !below.in->p->opt->file_mode)
-        client_warn("\"%s\" is more open than its directory in the tree, so the files in it get "
-                    "narrower modes; --mode overrides that",
-                    full_path(below.in, path));
+    if (below.in->n_steps > n_steps)
+        warn_of_directory(&below);
     free(path);
     return error;
 }
 
+void plain_want_all(struct install *in, bool is_wanted)
+{
+    for (struct manifest_entry *x = in->p->manifest.entries; x; x = x->hh.next)
+        x->is_wanted = is_wanted;
+    in->may_remove = true;
+}
+
+struct manifest_entry *plain_first_removable(const struct install *in)
+{
+    return in->may_remove ? in->p->manifest.entries : NULL;
+}
+
 int plain_plan(struct install *in)
 {
-    const int error = plan_name(&(struct level){in, "", 0}, in->copy.root, ".");
+    int error;
 
+    plain_want_all(in, false);
+    in->p->foreign_sum = 0;
+    error = plan_name(&(struct level){.in = in, .dir = ""}, in->copy.root, ".");
     return error ? plain_fail(in, "fill", "", error) : 0;
+}
+
+/* The directories above a file decide which rights it loses. `seen` has those of earlier files. */
+static int plan_file(struct install *in, const char *path, struct manifest *seen)
+{
+    const size_t n_steps = in->n_steps;
+    struct level level = {.in = in};
+    bool is_directory;
+
+    for (const char *end = path; end; end = strchr(end + 1, '/')) {
+        level = (struct level){.in = in,
+                               .dir = client_format(in->p->c, "%.*s", (int)(end - path), path),
+                               .denied = level.denied};
+        if (plan_one(&level, &is_directory))
+            return OPTS_EXIT_FAILED;
+        if (in->n_steps > n_steps) { /* somebody has changed it a moment ago */
+            dir_watch_stop(&in->p->watch);
+            return 0;
+        }
+        if (!manifest_find(seen, level.dir))
+            warn_of_directory(&level);
+        manifest_add(seen, level.dir);
+    }
+    level.dir = path;
+    manifest_add(&in->p->watch.touched, path);
+    return plan_one(&level, &is_directory);
+}
+
+int plain_plan_changes(struct install *in, const struct comparison *k)
+{
+    struct manifest seen = {0};
+    int status = 0;
+
+    for (size_t i = 0; !status && in->p->watch.is_on && i < k->changes.n; i++) {
+        const struct change *x = &k->changes.list[i];
+        const char *path = side_below(k->old, x->path);
+        struct manifest_entry *known = manifest_find(&in->p->manifest, path);
+
+        assert(*path && x->type != S_IFDIR);
+        if (x->kind != CHANGE_REMOVED) {
+            status = plan_file(in, path, &seen);
+        } else if (known) {
+            if (!in->may_remove)
+                plain_want_all(in, true);
+            known->is_wanted = false;
+        }
+    }
+    manifest_fini(&seen);
+    if (in->p->watch.is_on)
+        return status;
+    while (in->n_steps > 0)
+        free(in->steps[--in->n_steps].path);
+    return plain_plan(in);
 }
 
 void plain_warn_of_readers(struct install *in)
@@ -214,7 +298,7 @@ int plain_check_pinned(struct install *in)
         if (in->steps[i].found && !in->steps[i].is_same &&
             check_pinned(in, "write", in->steps[i].path))
             return OPTS_EXIT_FAILED;
-    for (const struct manifest_entry *x = in->p->manifest.entries; x; x = x->hh.next)
+    for (const struct manifest_entry *x = plain_first_removable(in); x; x = x->hh.next)
         if (!x->is_wanted && x->target && check_pinned(in, "remove", x->path))
             return OPTS_EXIT_FAILED;
     return 0;

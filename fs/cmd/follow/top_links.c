@@ -17,6 +17,12 @@ static const char *target_of(const char *name, char out[TARGET_SIZE])
     return out;
 }
 
+/* Nobody reads the hidden copy of --plain by these links. Release 0.6.0 has made them there too. */
+static bool are_wanted(const struct mirror *m)
+{
+    return !m->c->option[CLIENT_PLAIN];
+}
+
 bool top_links_has(const struct mirror *m, const char *name)
 {
     char is[TARGET_SIZE] = "", target[TARGET_SIZE];
@@ -32,7 +38,7 @@ static int demand_link(void *data, int dir, const char *name)
 
 bool top_links_are_whole(struct mirror *m)
 {
-    return !walk_entries(m->fd, MIRROR_DATA "/.", demand_link, m);
+    return !are_wanted(m) || !walk_entries(m->fd, MIRROR_DATA "/.", demand_link, m);
 }
 
 static int put_link(struct mirror *m, const char *name, const char *target)
@@ -77,7 +83,8 @@ static int drop_stale_link(void *data, int dir, const char *name)
     char target[TARGET_SIZE];
     struct stat st;
 
-    if (!fstatat(dir, target_of(name, target), &st, AT_SYMLINK_NOFOLLOW) || errno != ENOENT ||
+    if ((are_wanted(data) &&
+         (!fstatat(dir, target_of(name, target), &st, AT_SYMLINK_NOFOLLOW) || errno != ENOENT)) ||
         !top_links_has(data, name))
         return 0;
     return unlinkat(dir, name, 0) ? errno : 0;
@@ -104,7 +111,7 @@ int top_links_adopt(struct mirror *m)
 
 int top_links_add(struct mirror *m, int dir, const char *copy)
 {
-    return walk_entries(dir, copy, add_link, m);
+    return are_wanted(m) ? walk_entries(dir, copy, add_link, m) : 0;
 }
 
 int top_links_set(struct mirror *m)
