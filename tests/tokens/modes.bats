@@ -93,6 +93,15 @@ once() { quorumfs follow --once --state state "$tree" "$@"; }
     done
 }
 
+@test "a local directory that lets in another group than the tree's draws a warning" {
+    chmod 750 "$tree"
+    install -d -m 750 own
+    install -d -m 750 -g 33 other meant
+    once other --plain 2>&1 | grep 'other" lets in another group'
+    same mode "$(stat -c %a other/conf)" 644
+    same warnings "$({ once other --plain && once own --plain && once meant --plain --owner 0:33; } 2>&1 >/dev/null)" ''
+}
+
 @test "a mistyped variable draws a warning, and one that a command uses is only passed on" {
     printf '%s\n' FILEMODE=600 FILE_MOD=600 FILE_OWNR=nobody DIRMODE=700 PLAIN=yes PRESERVE=logs \
         "RELOAD='test \$PRESERVE = logs'" >unit.conf

@@ -36,6 +36,7 @@ struct level {
     struct install *in;
     const char *dir;
     mode_t denied; /* rights that the names in it lose */
+    bool admits_other_group;
 };
 
 bool plain_is_same(struct install *in, const struct side_entry *from, const struct side_entry *to,
@@ -61,6 +62,14 @@ static mode_t denied_below(const struct stat *wanted, const struct stat *found)
     return (others_enter && !(wanted->st_mode & S_IXOTH) ? S_IRWXO : 0) |
            ((others_enter || found->st_mode & S_IXGRP) && !(wanted->st_mode & S_IXGRP) ? S_IRWXG
                                                                                        : 0);
+}
+
+/* That only draws a warning, since the local group may be how the service gets at its files. */
+static bool admits_other_group(const struct stat *wanted, const struct stat *found)
+{
+    return !((wanted->st_mode | found->st_mode) & S_IXOTH) &&
+           wanted->st_mode & found->st_mode & S_IXGRP &&
+           found->st_gid != (wanted->st_gid == OWNER_ANY ? getegid() : wanted->st_gid);
 }
 
 static int check_type(struct install *in, const char *path, const struct step *s)
@@ -135,6 +144,7 @@ static int plan_one(struct level *level, bool *is_directory)
     level->denied = 0;
     if (!known && S_ISDIR(s.found)) {
         level->denied = denied_below(&s.wanted, &found);
+        level->admits_other_group = admits_other_group(&s.wanted, &found);
         in->p->foreign_sum += in->p->watch.is_on ? 0 : edits_stamp(path, &found);
     }
     if (check_type(in, path, &s))
@@ -164,6 +174,10 @@ static void warn_of_directory(const struct level *level)
     if (level->denied)
         client_warn("\"%s\" is more open than its directory in the tree, so the files in it get "
                     "narrower modes; --mode overrides that",
+                    full_path(level->in, level->dir));
+    if (level->admits_other_group)
+        client_warn("\"%s\" lets in another group than a copy of its directory in the tree would; "
+                    "--mode or --owner says who may read the files in it",
                     full_path(level->in, level->dir));
 }
 
