@@ -11,7 +11,7 @@ WORK=$(mktemp -d "${TMPDIR:-/var/tmp}/quorumfs-bench.XXXXXX")
 MNT=$WORK/mnt follower=
 clean_up() {
     [ -z "$follower" ] || kill "$follower"
-    umount -l "$MNT" || true
+    "$QUORUMFS" stop "$MNT" >/dev/null || umount -l "$MNT" || true
     rm -rf --one-file-system "$WORK"
 }
 trap clean_up EXIT
@@ -31,14 +31,18 @@ fill() { # fill FILES DIRECTORIES
     path=in$1-$2 dirs=(.)
     [ "$2" = 1 ] || mapfile -t dirs < <(seq -f 'd%g' "$2")
     mkdir -p "${dirs[@]/#/$WORK/$path/}"
-    for ((i = 0; i < $1; i++)); do printf '%256d' $i >"$WORK/$path/${dirs[i % $2]}/f$i.conf"; done
-    "$QUORUMFS" publish "$WORK/$path" "$MNT/$path" >/dev/null
+    for ((i = 0; i < $1; i++)); do
+        printf '%256d' $i >"$WORK/$path/${dirs[i % $2]}/f$i.conf"
+        # One transaction cannot have them all.
+        ((i != 10000 && i != $1 - 1)) || "$QUORUMFS" publish "$WORK/$path" "$MNT/$path" >/dev/null
+    done
     "$QUORUMFS" token create "$path" --read "$path" -o "$WORK/$path.token" --mount "$MNT" >/dev/null
 }
 
 measure() { # measure NAME PATH [OPTION...]
     local delays=() own=() members=() i began used member_used
-    exec 3< <(exec "$QUORUMFS" follow "$2" "$WORK/live" --state "$WORK/state" "${@:3}")
+    exec 3< <(exec "$QUORUMFS" follow "$2" "$WORK/live" --state "$WORK/state" "${@:3}" \
+        2> >(grep -vE 'there is no (check|reload)' >&2))
     follower=$!
     read -r -u 3
     await_rest
@@ -62,7 +66,7 @@ measure() { # measure NAME PATH [OPTION...]
 row() { printf '%11s %6s  %-15s %16s %16s %14s\n' "$@"; }
 
 mkdir "$MNT"
-"$QUORUMFS" init "$WORK/data" --listen "127.0.0.1:${PORT:-7399}" >/dev/null
+"$QUORUMFS" init "$WORK/data" --closed yes --listen "127.0.0.1:${PORT:-7399}" >/dev/null
 "$QUORUMFS" mount "$WORK/data" "$MNT" >/dev/null
 member=$(sed -n 's/^pid: *//p' "$MNT/.quorum/status")
 row directories files follower 'in use after, ms' 'follower, CPU us' 'member, CPU us'
