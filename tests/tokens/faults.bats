@@ -33,7 +33,7 @@ change_some() {
 }
 
 # bats test_tags=timed
-@test "the copy comes to the part over kills, compactions and wipes" {
+@test "the copy comes to equal the tree over kills, compactions and wipes" {
     local round id
     RANDOM=$QFS_SEED
     invite --only "$T/nginx"
