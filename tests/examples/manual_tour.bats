@@ -10,11 +10,17 @@ load ../lib/manual
     types tour.md
 }
 
-@test "the commands in .quorum/README can be typed in their order" {
+@test "the commands in .quorum/README can be typed in their order, twice" {
     local lines
     one_member
     mapfile -t lines < <(at 1 sed -n 's/^  /host1# /p' /mnt/q/.quorum/README)
     ((${#lines[@]} >= 10))
-    types 'host1# cd /mnt/q' "${lines[@]}"
+    types 'host1# cd /mnt/q' "${lines[@]}" "${lines[@]}"
     same "the file of the transaction" "$(at 1 cat /mnt/q/key)" two
+}
+
+@test "why does not blame the empty line of a commit for a malformed condition" {
+    one_member
+    at 1 bash -c 'cd /mnt/q/.quorum && mkdir txn/t && ! echo nonsense >txn/t/require && ! echo >txn/t/commit'
+    same why "$(at 1 cat /mnt/q/.quorum/why)" "txn/t/commit: an earlier write was refused; see the file status"
 }

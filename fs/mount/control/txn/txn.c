@@ -574,12 +574,12 @@ static int check_required(fuse_req_t req, struct txn *t)
 }
 
 /* Notes for the file .quorum/why that a write to `commit` failed. */
-static void commit_failed(fuse_req_t req, const struct txn *t, int err)
+static void commit_failed(fuse_req_t req, const struct txn *t, const char *reason)
 {
     char file[STORE_NAME_MAX + 16];
 
     snprintf(file, sizeof file, "txn/%s/commit", t->name);
-    control__failed(t->fs, fuse_req_ctx(req)->uid, file, err == QE_INVAL ? "allowed is an empty line" : qfs_strerror(err));
+    control__failed(t->fs, fuse_req_ctx(req)->uid, file, reason);
 }
 
 /* Replies: the size. Errors: EACCES: the caller may not look at a path of `require`; ECANCELED: a
@@ -592,11 +592,14 @@ static void write_commit(fuse_req_t req, struct txn *t, const char *data, size_t
     int err = 0;
 
     for (size_t i = 0; i < size; i++)
-        if (data[i] != '\n' && data[i] != ' ')
-            err = QE_INVAL;
-    if (!err && t->exposed)
+        if (data[i] != '\n' && data[i] != ' ') {
+            commit_failed(req, t, "allowed is an empty line");
+            commit_done(req, QE_INVAL, 0, size);
+            return;
+        }
+    if (t->exposed)
         txn_fail_at(t, t->exposed, NULL, QE_ACCES, "it is private in tree.tar, but another user's file or directory would show it to more users");
-    if (!err && !is_unfinished(t))
+    if (!is_unfinished(t))
         err = t->err;
     if (!err && t->state == TXN_OPEN)
         err = t->spoiled ? t->spoiled : replica_writable(t->fs->replica);
@@ -606,7 +609,7 @@ static void write_commit(fuse_req_t req, struct txn *t, const char *data, size_t
         err = check_required(req, t);
     if (err || !is_unfinished(t)) {
         if (err)
-            commit_failed(req, t, err);
+            commit_failed(req, t, err == QE_INVAL ? "an earlier write was refused; see the file status" : qfs_strerror(err));
         commit_done(req, err, 0, size);
         return;
     }
