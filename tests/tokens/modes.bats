@@ -102,6 +102,23 @@ once() { quorumfs follow --once --state state "$tree" "$@"; }
     same warnings "$({ once other --plain && once own --plain && once meant --plain --owner 0:33; } 2>&1 >/dev/null)" ''
 }
 
+@test "a FILE_MODE that comes with SIGHUP never gives private files the tree's mode" {
+    local mode
+    chmod 700 "$tree"
+    chmod 755 etc
+    : >unit.conf
+    "$QUORUMFS" follow "$tree" etc --plain --state state --file unit.conf \
+        --reload 'stat -c %a conf | tee -a ../loaded | grep -qv 400' &>>"$S/out" 3>&- &
+    jobs+=("$!")
+    wait_until 60 grep 'is in use' "$S/out"
+    for mode in 400 640 660; do
+        echo FILE_MODE=$mode >unit.conf
+        kill -HUP "${jobs[-1]}"
+        wait_until 60 grep $mode loaded
+    done
+    same 'modes that were loaded' "$(xargs <loaded)" '600 400 600 640 660'
+}
+
 @test "a mistyped variable draws a warning, and one that a command uses is only passed on" {
     printf '%s\n' FILEMODE=600 FILE_MOD=600 FILE_OWNR=nobody DIRMODE=700 PLAIN=yes PRESERVE=logs \
         "RELOAD='test \$PRESERVE = logs'" >unit.conf

@@ -309,6 +309,7 @@ static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for
         return status;
     }
     plain_confirm(&f->plain, m);
+    f->plain.good_has_mode = f->opt.file_mode != 0;
     f->owes_reload = false;
     printf("revision %" PRId64 " is in use\n", rev);
     return 0;
@@ -361,6 +362,8 @@ static void take_or_refuse(struct follower *f, struct comparison *k, int status)
     }
     if (!status && f->refused_sum)
         buf_clear(&f->refusal);
+    if (!status && k->changes.n == 0)
+        f->plain.good_has_mode = f->opt.file_mode != 0;
     if (!status && f->owes_reload && (k->changes.n == 0 || clock_boottime_ns() < due_ns(f)))
         status = use_good(f, true);
     else if (!status && f->plain.c && !f->plain.watch.is_on && *f->mirror.good &&

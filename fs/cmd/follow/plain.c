@@ -45,6 +45,7 @@ int plain_begin(struct client *c, const struct follow_options *opt, struct plain
         .c = c, .opt = opt, .dir = *c->words[1] ? path_absolute(c, c->words[1]) : NULL};
     if (!p->dir)
         return client_usage(c, "bad directory \"%s\"", c->words[1]);
+    p->good_has_mode = opt->file_mode != 0;
     p->from = source_name(c);
     p->state = state_dir_path(c, p->dir, p->from);
     if (!p->state)

@@ -21,6 +21,7 @@ struct plain {
     struct manifest manifest;
     struct manifest *changed; /* gets the names that change in DIR */
     bool needs_reload;        /* the service may have other files than DIR has */
+    bool good_has_mode;       /* the good copy was made with --mode, which SIGHUP may change */
 
     /* While it is on, DIR has the good copy, but for the names that it reports. */
     struct dir_watch watch;

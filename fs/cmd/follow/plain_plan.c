@@ -64,6 +64,12 @@ static mode_t denied_below(const struct stat *wanted, const struct stat *found)
                                                                                        : 0);
 }
 
+/* Whether the files of the copy have the mode of --mode, which is never narrowed. */
+static bool has_given_mode(const struct install *in)
+{
+    return in->is_way_back ? in->p->good_has_mode : in->p->opt->file_mode != 0;
+}
+
 /* That only draws a warning, since the local group may be how the service gets at its files. */
 static bool admits_other_group(const struct stat *wanted, const struct stat *found)
 {
@@ -137,7 +143,7 @@ static int plan_one(struct level *level, bool *is_directory)
         s.wanted.st_uid = owner->uid;
         s.wanted.st_gid = owner->gid;
     }
-    s.wanted.st_mode &= S_ISLNK(s.wanted.st_mode) || in->p->opt->file_mode ? ~0U : ~level->denied;
+    s.wanted.st_mode &= S_ISLNK(s.wanted.st_mode) || has_given_mode(in) ? ~0U : ~level->denied;
     s.source = edits_stamp(path, &s.wanted);
     s.found = error ? 0 : found.st_mode & S_IFMT;
     *is_directory = S_ISDIR(s.wanted.st_mode);
@@ -169,7 +175,7 @@ static int plan_one(struct level *level, bool *is_directory)
 /* For a directory in which something changes. */
 static void warn_of_directory(const struct level *level)
 {
-    if (level->in->p->opt->file_mode)
+    if (has_given_mode(level->in))
         return;
     if (level->denied)
         client_warn("\"%s\" is more open than its directory in the tree, so the files in it get "
