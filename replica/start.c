@@ -21,9 +21,11 @@
 #include "replica/join/reach.h"
 #include "store/base/clock.h"
 #include "store/base/log.h"
+#include "store/base/signals.h"
 
 enum {
     STOP_PATIENCE_MS = 10000, /* for requests to be answered, when there is no timeout to go by */
+    SIGNAL_CHECK_MS = 1000,   /* a start that waits looks this often for a signal to stop */
     STANDBYS_MS = 8000,       /* longer than the only voter needs to call a standby that does not answer */
     READER_CACHE_BYTES = 4 << 20, /* of the store's writer: a reader runs beside the programs that its machine is for */
     HANDOVER_ELECTIONS = 2,   /* so many election timeouts are given to a transfer of the leadership */
@@ -433,13 +435,28 @@ static int start_reader(struct replica *r, struct buf *why)
     return err;
 }
 
+/* Waits for the other members for as long as a request would, unless the daemon is told to stop. */
+static int await_others(struct replica *r)
+{
+    int left_ms = r->opt.timeout_ms > 0 ? r->opt.timeout_ms : STOP_PATIENCE_MS;
+
+    for (;;) {
+        const int step_ms = left_ms < SIGNAL_CHECK_MS ? left_ms : SIGNAL_CHECK_MS;
+        const int64_t until_ns = clock_boottime_ns() + step_ms * INT64_C(1000000);
+        const int err = serve_wait(r, until_ns);
+
+        left_ms -= step_ms;
+        if (clock_boottime_ns() < until_ns || left_ms == 0 || stop_signal_is_pending())
+            return err;
+    }
+}
+
 /* A reader waits for as long as a request would, until it has a parent and has caught up. */
 static int begin_reading(struct replica *r, struct buf *why)
 {
-    const int timeout_ms = r->opt.timeout_ms > 0 ? r->opt.timeout_ms : STOP_PATIENCE_MS;
     struct replica_fleet fleet;
 
-    (void)serve_wait(r, clock_boottime_ns() + (int64_t)timeout_ms * 1000000);
+    (void)await_others(r);
     replica_fleet(r, &fleet);
     if ((fleet.own.depth == 0 || (r->opt.timeout_ms > 0 && submit_wait(r, NULL, NULL, NULL))) && !member_failed(r))
         log_warn("replica", "serving \"%s\" before it has caught up with the members: reads have to wait", r->dir.pin.name);
@@ -470,13 +487,13 @@ static bool await_sole_lead(struct replica *r)
 static int begin_serving(struct replica *r, struct buf *why)
 {
     bool alone = await_sole_lead(r);
-    int timeout_ms = r->opt.timeout_ms > 0 ? r->opt.timeout_ms : STOP_PATIENCE_MS, err = 0;
+    int err = 0;
 
     if (alone)
         err = submit_wait(r, NULL, NULL, NULL); /* all that it acknowledged before can be read */
     if (!err) {
         serve_begin(r);
-        err = serve_wait(r, alone ? 0 : clock_boottime_ns() + (int64_t)timeout_ms * 1000000);
+        err = alone ? serve_wait(r, 0) : await_others(r);
     }
     if (err == QE_DISKFULL && !member_failed(r)) {
         log_warn("replica", "serving \"%s\" for reading: a disk is full, and writes are refused until there is disk space", r->dir.pin.name);

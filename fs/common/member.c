@@ -8,19 +8,9 @@
 #include "fs/common/accounts.h"
 #include "fs/common/report/majority.h"
 #include "store/base/log.h"
+#include "store/base/signals.h"
 
 enum { LOCK_WAIT_MS = 10000 }; /* for an old process that is about to let go of DIR */
-
-static sigset_t stop_signals(void)
-{
-    sigset_t set;
-
-    sigemptyset(&set);
-    sigaddset(&set, SIGTERM);
-    sigaddset(&set, SIGINT);
-    sigaddset(&set, SIGHUP);
-    return set;
-}
 
 int member_signals(bool has_children)
 {
