@@ -98,7 +98,7 @@ apply_token() {
     path=$(secret_path "$2" "$3")
     read_secret "$2" "$3" && claim_name "$name" || return
     if [[ -n $key && -n $held && $held_rights = "$(cksum <<<"${files[$name]}") ${*:4}" ]]; then
-        save_state "issued.$name=$cluster $key"
+        save_state "issued.$name=$cluster"
         return
     fi
     write_secret "$path" trial '' '' dryRun=All || return # or each try would change the token
@@ -107,8 +107,8 @@ apply_token() {
         token=$(quietly ask token create "$name" "${@:4}" --via "$domain") || return
     else
         quietly ask token update "$name" "${@:4}" --for forever || return
-        # A secret that the chart has not issued last is that of a backup, and may have leaked.
-        [[ -z $held || ${state[issued.$name]:-} = "$cluster $key" ]] || grace=0
+        # After a restore the tree has the secret of the backup, which may have leaked.
+        [[ -z $held || ${state[issued.$name]:-} = "$cluster" ]] || grace=0
         [[ $key = "$held_key" && -n $held ]] ||
             token=$(quietly ask token rotate "$name" --grace $grace --via "$domain") || return
     fi
@@ -116,7 +116,7 @@ apply_token() {
     key_in "$file"
     [[ -z $held || $token = "$held" ]] ||
         note_event "the Secret $2/$3 has a new token, so replace the copies that were made of it"
-    write_secret "$path" "$token" "$key" "$(cksum <<<"$file") ${*:4}" && save_state "issued.$name=$cluster $key"
+    write_secret "$path" "$token" "$key" "$(cksum <<<"$file") ${*:4}" && save_state "issued.$name=$cluster"
 }
 
 # Prints a line for each token of the chart, with tabs between the arguments of apply_token.
