@@ -17,6 +17,7 @@ metadata: {name: quorumfs, namespace: "quorumfs"}
 rules:
   - {apiGroups: [""], resources: [secrets], resourceNames: ["quorumfs-state"], verbs: [get, create, patch]}
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [quorumfs], verbs: [get]}
+  - {apiGroups: [""], resources: [pods], resourceNames: ["quorumfs-0","quorumfs-1","quorumfs-2","quorumfs-3","quorumfs-4","quorumfs-5","quorumfs-6"], verbs: [get, delete]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -56,7 +57,7 @@ spec:
   selector: {matchLabels: {app: quorumfs-member}}
   template:
     metadata:
-      labels: {app: quorumfs-member}
+      labels: {app: quorumfs-member, quorumfs/anti-affinity: required}
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "2381"}
     spec:
       enableServiceLinks: false
@@ -76,7 +77,10 @@ spec:
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: quorumfs-member}}}
+            - topologyKey: kubernetes.io/hostname
+              labelSelector: # The rule of a running pod also binds new pods, so it exempts those with "preferred".
+                matchLabels: {app: quorumfs-member}
+                matchExpressions: [{key: quorumfs/anti-affinity, operator: NotIn, values: [preferred]}]
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -95,7 +99,7 @@ spec:
             - {name: QUORUMFS_METRICS, value: "http://$(POD):2381"}
             - {name: QUORUMFS_ETCD, value: "off"} # or a forwarded port would be root in the tree
           ports: [{name: members, containerPort: 7400}, {name: metrics, containerPort: 2381}]
-          resources: {"requests":{"cpu":"100m","memory":"256Mi"}}
+          resources: {"requests":{"cpu":"100m","memory":"512Mi"}}
           readinessProbe: # it votes, reaches a majority, and has caught up
             httpGet: {path: /readyz/voter, port: metrics}
             periodSeconds: 2

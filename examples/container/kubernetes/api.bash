@@ -10,7 +10,7 @@
 #   tokens     the keys of the tree's access tokens, as the leader saw them last
 #   revoked    the keys that have gone since. They are hashes, not secrets.
 #   managed    the names of the tokens that come from the chart, or once did
-#   issued.NAME   the cluster, and the key on which that token and its Secret last agreed
+#   issued.NAME   the cluster in which that token and its Secret last agreed
 #   setting.NAME  "set" while that setting has its value from the chart
 #   applied    the cluster and the configuration that the leader has last gone through
 #   problems   what it could not do then, with tabs between the sentences
@@ -69,11 +69,14 @@ save_state() {
 }
 
 # Sets `replicas`, and `config` to the JSON that the chart has put on the StatefulSet. That is not in
-# the pods' template, so a new token restarts no member.
+# the pods' template, so a new token restarts no member. `template` is the hash of the template from
+# which Kubernetes would now create any pod, or "null" if that is not certain.
 # shellcheck disable=SC2034 # the callers read them
 load_statefulset() {
     local json
     json=$(api "/apis/apps/v1/namespaces/$NAMESPACE/statefulsets/$STATEFULSET") || return
-    json=$(jq -r '"\(.spec.replicas) \(.metadata.annotations["quorumfs/config"] | fromjson)"' <<<"$json") || return
-    replicas=${json%% *} config=${json#* }
+    json=$(jq -r '(select(.status.observedGeneration == .metadata.generation and
+        .spec.updateStrategy.rollingUpdate.partition == 0).status.updateRevision // null) as $template |
+        "\(.spec.replicas) \($template) \(.metadata.annotations["quorumfs/config"] | fromjson)"' <<<"$json") || return
+    read -r replicas template config <<<"$json"
 }

@@ -105,6 +105,8 @@ apply_config() {
     version=$(config_version)
     track_tokens || return
     [[ ${state[applied]:-} != "$version" || -n $tokens_changed ]] || ((SECONDS >= next_check)) || return 0
+    # heartbeat and election-timeout limit each other, so a change of both can take two passes.
+    [ "${state[applied]:-}" = "$version" ] || apply_settings 2>/dev/null
     { apply_settings; create_claim; apply_tokens; } 2>"$errors"
     problems=$(sed 's/^quorumfs: //' "$errors" | sort -u | paste -s)
     [[ -z $problems || $problems = "${state[problems]:-}" ]] || say "$problems"

@@ -12,6 +12,8 @@ here=$(dirname "${BASH_SOURCE[0]}")
 . "$here/leader.bash"
 # shellcheck source=examples/container/kubernetes/tokens.bash
 . "$here/tokens.bash"
+# shellcheck source=examples/container/kubernetes/rollout.bash
+. "$here/rollout.bash"
 set +e # any call can fail, and is then repeated by the next round
 export NAMESPACE
 
@@ -75,7 +77,7 @@ seek_cluster() {
     if may_create; then create; else explain_wait; fi
 }
 
-# A member that runs and does not lead leaves Kubernetes alone.
+# A member that follows a leader leaves Kubernetes alone.
 pod_run() {
     local status
     exec 7>>"$data.join"
@@ -90,6 +92,7 @@ pod_run() {
             [ -e "$data.hold" ] || seek_cluster
             flock -u 7
         fi
+        replace_stuck_pods "$status"
         sleep "${PERIOD:-2}"
     done
 }
@@ -120,6 +123,7 @@ pod_check() {
             "so a restarted pod would not come back. To keep the running cluster, delete that Secret." >&2
         return 1
     fi
+    save_state applied= || return # the leader compares again, since its last result may be out of date
     until load_statefulset && load_state && [ "${state[applied]:-}" = "$(config_version)" ]; do
         ((SECONDS < end)) || { echo "no leader has applied the chart's values" >&2 && return 1; }
         sleep 1

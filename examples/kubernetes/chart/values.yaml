@@ -15,8 +15,9 @@ storage: # Kubernetes lets you change neither after the installation
   size: 20Gi
   class: "" # the default class
 
+# The memory is enough for the largest publish. Read the manual before you set a limit.
 resources:
-  requests: {cpu: 100m, memory: 256Mi}
+  requests: {cpu: 100m, memory: 512Mi}
 
 # OpenShift assigns the user itself, so there the chart leaves the three ids out while runAsUser is 7400.
 podSecurityContext:

@@ -20,7 +20,7 @@ spec:
   selector: {{ $selector }}
   template:
     metadata:
-      labels: {app: {{ .Release.Name }}-member}
+      labels: {app: {{ .Release.Name }}-member, quorumfs/anti-affinity: {{ .Values.antiAffinity }}}
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "2381"}
     spec:
       {{- include "quorumfs.podSpec" . | nindent 6 }}
@@ -32,7 +32,10 @@ spec:
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
           requiredDuringSchedulingIgnoredDuringExecution:
-            - {topologyKey: kubernetes.io/hostname, labelSelector: {{ $selector }}}
+            - topologyKey: kubernetes.io/hostname
+              labelSelector: # The rule of a running pod also binds new pods, so it exempts those with "preferred".
+                matchLabels: {app: {{ .Release.Name }}-member}
+                matchExpressions: [{key: quorumfs/anti-affinity, operator: NotIn, values: [preferred]}]
           {{- else }}
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100

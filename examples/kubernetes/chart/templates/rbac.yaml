@@ -1,5 +1,7 @@
 {{- $config := include "quorumfs.config" . | fromJson }}
 {{- $secrets := dict "" (list (printf "%s-state" .Release.Name)) }}
+{{- $pods := list }}
+{{- range until 7 }}{{ $pods = append $pods (printf "%s-%d" $.Release.Name .) }}{{ end }}
 {{- range $config.tokens }}
   {{- $namespace := .namespace | default "" }}
   {{- $_ := set $secrets $namespace (append (get $secrets $namespace | default list) .secret) }}
@@ -18,6 +20,7 @@ rules:
   - {apiGroups: [""], resources: [secrets], resourceNames: {{ toJson $names }}, verbs: [get, create, patch]}
   {{- if not $other }}
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get]}
+  - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [get, delete]}
   {{- with $config.claim }}
   - {apiGroups: [""], resources: [persistentvolumeclaims], resourceNames: [{{ .metadata.name }}], verbs: [get, create, patch]}
   {{- end }}
