@@ -470,8 +470,8 @@ do_recover() {
     hold_all
     clusters=''
     for member in $full; do
-        end=$(step "$member" end) ||
-            die "the data of $member is damaged: delete its volume, or restore a backup"
+        end=$(step "$member" end) || die "nothing was changed, because the check of $member has failed: try again." \
+            "Only if the lines above say that its data is damaged, delete its volume or restore a backup."
         if [ "$end" = outdated ]; then
             echo "$member has an outdated copy, which is passed over"
             continue
@@ -590,7 +590,46 @@ do_run() {
     feed "$sound" run "$@"
 }
 
+# ---- Status ----
+
+of_statefulset() { kubectl get statefulset -n "$voters" "$release" -o "jsonpath={$1}"; }
+
+# Fails while a pod has older values than the StatefulSet. Deleting one that is not ready costs no vote.
+check_pods() {
+    local template pods unready
+    template=$(of_statefulset .status.updateRevision) || return
+    pods=$(kubectl get pods -n "$voters" -l "app=$release-member,controller-revision-hash!=$template" -o \
+        "jsonpath={range .items[*]}{.metadata.name} {.status.conditions[?(@.type=='Ready')].status}{'\n'}{end}") || return
+    [ -n "$pods" ] || return 0
+    echo "these pods do not have the newest values yet:$(awk '{ printf " %s", $1 }' <<<"$pods")" >&2
+    unready=$(awk '$2 != "True" { printf " %s", $1 }' <<<"$pods")
+    [ -z "$unready" ] || echo "If this lasts, and those values are right, run:" \
+        "kubectl delete pod -n $voters --grace-period 60$unready" >&2
+    return 1
+}
+
+# Looks at the newest job of the CronJob that has a result. One that is trying again has failed so far.
+check_last_backup() {
+    local config failed
+    config=$(of_statefulset .metadata.annotations.quorumfs/config) || return
+    [[ $config = *'"name":"backup"'* ]] || return 0 # the token of the CronJob
+    failed=$(kubectl get jobs -n "$voters" --sort-by .metadata.creationTimestamp -o "jsonpath={range .items[*]}\
+{.metadata.ownerReferences[0].name},{.metadata.name},{.status.succeeded},{.status.failed}\
+{.status.conditions[?(@.type=='Failed')].status}{'\n'}{end}" |
+        awk -F , -v release="$release" '$1 == release "-backup" && index($2, release "-reads-") != 1 && ($3 || $4) {
+            failed = $3 ? "" : $2 } END { print failed }') || return
+    [ -n "$failed" ] || return 0
+    echo "the last backup has failed: see \"kubectl logs -n $voters job/$failed\". To try again, run:" \
+        "kubectl create job -n $voters --from cronjob/$release-backup $release-backup-$(date +%s)" >&2
+    return 1
+}
+
 do_status() {
+    local status=0
+    if [ "$engine" = kubectl ]; then
+        check_pods || status=1
+        check_last_backup || status=1
+    fi
     survey 0
     need_one_cluster
     read -r sound _ <<<"$full"
@@ -598,7 +637,10 @@ do_status() {
     [ -z "$empty" ] || echo "these members have no data:$empty" >&2
     [ -n "$sound" ] && step "$sound" ask status "$@" && [ -z "$away$empty" ] || return
     [ "$engine" != kubectl ] || check_secrets
+    return $status
 }
+
+# ---- The other commands ----
 
 # The members would replace a secret that is not in the Secret, so the printed one would soon fail.
 do_token() {
