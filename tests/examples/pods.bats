@@ -18,6 +18,8 @@ elif [[ $* = *apply-patch* && ! -e $object ]]; then
     cat >"$object"
 elif [ ! -e "$object" ]; then
     exec printf '{"message": "not found"}404'
+elif [[ $* = *DELETE* ]]; then
+    rm "$object"
 elif [[ $* = *PATCH* ]]; then
     jq -s '.[0] * .[1] | del(.data[]? | nulls)' "$object" - >"$object.new" && mv "$object.new" "$object"
 else
@@ -67,7 +69,7 @@ ci() { within 60 "$QUORUMFS" "$@" --token-file <(jq -r '.data.token | @base64d' 
 cluster() { within 60 "$QFS_EXAMPLES/container/cluster.sh" "$@" 3>&-; }
 edit_statefulset() { jq "$1" "$S/api/q" >"$S/new" && mv "$S/new" "$S/api/q"; }
 
-# A daemon that starts without a majority cannot be stopped before its timeout is over.
+# A daemon that starts without a majority answers nothing before its timeout is over.
 use_default_timeout() { export QUORUMFS_TIMEOUT=5s; }
 
 start_alone() {
@@ -162,13 +164,22 @@ END
 }
 
 # bats test_tags=slow
-@test "a secret that is in the tree and not in the Secret gets no grace period" {
-    jq '.spec.replicas = 1' "$S/api/q" >"$S/q" && mv "$S/q" "$S/api/q"
+@test "a secret that a restore brings back gets no grace period, even if its rotation is not recorded" {
+    use_kubectl 0
+    start_alone
+    jq -r '.data.token | @base64d' "$S/api/q-ci" >"$S/other"
+    cluster backup "$S/backup.db"
+    flock "$S/api.lock" rm "$S/api/q-ci"
+    wait_until 60 test -s "$S/api/q-ci"
+    cluster status
+    stop 0
+    rm "$S/api/q-state"
     start 0
-    wait_until 60 ci put conf/k v
-    "$QUORUMFS" token rotate ci --mount "$S/0/data" -o "$S/other" # as a restore puts an old one back
-    wait_until 60 grep 'has a new token' "$S/log0"
-    fails_with 'do not know this token' "$QUORUMFS" get conf/k --token-file "$S/other"
+    wait_until 60 cluster status
+    "$QUORUMFS" get conf/k --token-file "$S/other"
+    cluster restore "$S/backup.db"
+    ci get conf/k
+    fails_with 'does not know this token' "$QUORUMFS" get conf/k --token-file "$S/other"
 }
 
 # bats test_tags=slow
@@ -206,6 +217,34 @@ END
     same "the leader's rounds" "$(DATA=$S/data STATEFULSET=q NAMESPACE=n POD=q-0 SERVICE_ACCOUNT=$S TMPDIR=$S \
         KUBERNETES_SERVICE_HOST=api.invalid KUBERNETES_SERVICE_PORT=443 QUORUMFS_ADVERTISE=q-0.peers:7400 \
         within 20 bash "$S/rounds" | xargs)" 'waits waits removes'
+}
+
+# bats test_tags=slow
+@test "a pod replaces the older ones only if it works with the newest values, and no pod is ready" {
+    pod() { # pod N TEMPLATE READY
+        jq -n --args '$ARGS.positional | {metadata: {name: .[0], labels: {"controller-revision-hash": .[1]}},
+            status: {conditions: [{type: "Ready", status: .[2]}]}}' "q-$1" "$2" "$3" >"$S/api/q-$1"
+    }
+    left_after() (exec_in_pod 2 bash "$S/rounds" "$@") # a round for each status of the daemon
+    cat >"$S/rounds" <<'END'
+. "$QFS_EXAMPLES/container/kubernetes/pod.sh" recorded cluster
+for status; do SECONDS=$((SECONDS + 60)) && replace_stuck_pods "$status"; done
+cd "$S/api" && echo q-?
+END
+    alone=$'role: follower\nleader: 0' led=$'role: follower\nleader: 1' all='q-0 q-1 q-2'
+    install -D /dev/null "$S/2/data/CURRENT"
+    edit_statefulset '.status.updateRevision = "new" | .spec.updateStrategy.rollingUpdate.partition = 0'
+    pod 0 old False
+    pod 1 new False
+    pod 2 old False
+    same "with older values itself" "$(left_after "$alone" "$alone")" "$all"
+    pod 2 new False
+    same "with a daemon that does not start" "$(left_after '' '')" "$all"
+    same "after two elections" "$(left_after "$alone" "$led" "$alone")" "$all"
+    pod 1 new True
+    same "beside a ready pod" "$(left_after "$alone" "$alone")" "$all"
+    pod 1 new False
+    same "when it is stuck" "$(left_after "$alone" "$alone")" 'q-1 q-2'
 }
 
 @test "the backup job keeps the newest backups, and refuses to keep none" {
@@ -263,7 +302,9 @@ END
     start_alone
     defaults=$(config)
     set_settings '{quota: "7M", "max-value": "4K", retain: "revisions:1000", "session-ttl": "20s",
-        heartbeat: "200ms", "election-timeout": "2s"}'
+        heartbeat: "1500ms", "election-timeout": "15s"}'
+    check
+    config max-value 8K
     check
     same "the chart's limit" "$(config max-value)" 4K
     set_settings {}
@@ -294,6 +335,8 @@ END
 # bats test_tags=slow
 @test "an older token Secret that is put back leaves the current secret its grace period" {
     start_alone
+    wait_until 60 grep issued "$S/api/q-state"
+    cp "$S/api/q-state" "$S/old-state"
     flock "$S/api.lock" mv "$S/api/q-ci" "$S/old"
     wait_until 60 test -s "$S/api/q-ci"
     jq -r '.data.token | @base64d' "$S/api/q-ci" >"$S/current"
@@ -301,6 +344,13 @@ END
     wait_until 60 grep 'has a new token' "$S/log0"
     wait_until 60 ci get conf/k
     same "the value" "$("$QUORUMFS" get conf/k --token-file "$S/current")" v
+    stop 0
+    cp "$S/old" "$S/api/q-ci"
+    cp "$S/old-state" "$S/api/q-state" # as the backup of a namespace has both
+    rm "$S/log0"
+    start 0
+    wait_until 60 grep 'has a new token' "$S/log0"
+    same "with the older state too" "$("$QUORUMFS" get conf/k --token-file "$S/current")" v
 }
 
 # bats test_tags=slow

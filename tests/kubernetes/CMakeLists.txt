@@ -1,6 +1,6 @@
 # The examples for containers, on real engines. A container lacks the libraries of the sanitizers.
 if(TARGET quorumfs AND NOT QFS_SANITIZE)
-    foreach(subject chart compose kubernetes move)
+    foreach(subject chart compose kubernetes mistakes move)
         qfs_bats_test(kubernetes/${subject} ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats kubernetes 3600)
     endforeach()
     # The build fetches packages, so it does not use QFS_ALONE.

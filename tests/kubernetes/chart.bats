@@ -5,15 +5,15 @@
 load ../lib/harness
 load story
 load pods
+load helm
 
 setup_file() {
     WORLD=$(mktemp -d /var/tmp/quorumfs-world.XXXXXX)
-    export WORLD WHERE='-n platform --name q'
+    export WORLD NS=platform WHERE='-n platform --name q'
     load world
     [ -z "$(world_lacks)" ] || return 0
     open_world 3
-    printf '%s\n' "nameserver $HUB" 'search cluster.local' 'options ndots:5' >"$WORLD/resolv.conf"
-    mount --bind "$WORLD/resolv.conf" /etc/resolv.conf # so the writer finds the members as a pod does
+    use_cluster_dns
     cat >"$WORLD/values.yaml" <<END
 antiAffinity: preferred
 settings: {quota: 3G, timeout: 7s}
@@ -40,23 +40,7 @@ setup() {
 
 teardown() { end_chapter; }
 
-chart() { helm "$1" q "$K/chart" -n platform -f "$WORLD/values.yaml" "${@:2}"; }
-token_in() { kubectl get secret -n "$1" "$2" -o 'jsonpath={.data.token}' | base64 -d; }
-copy_token() { token_in platform q-ci >"$WORLD/ci.new" && mv "$WORLD/ci.new" "$WORLD/ci.token"; }
-token_differs() { [ -n "$(token_in "$1" "$2")" ] && [ "$(token_in "$1" "$2")" != "$3" ]; }
-ci() { QUORUMFS_TOKEN_FILE=$WORLD/ci.token within 100 "$QUORUMFS" "$@"; }
 identity() { cluster_id && token_in platform q-ci && token_in shop conf; }
-members_are_ready() { wait_until 180 has_ready "${1:-3}" q-member; }
-count_pods() { kubectl get pods -A -l "app=$1" -o name | wc -l; }
-has_pods() { [ "$(count_pods "$2")" = "$1" ]; }
-
-publish_busy() { ci publish "$WORLD/busy" conf; }
-write_ledger() { ci put "ledger/$1" <<<"$1"; }
-read_ledger() {
-    local copy
-    copy=$(mktemp -d "$WORLD/ledger.XXXXXX")
-    ci follow ledger "$copy/live" --once >&2 && cat "$copy"/live/[0-9]*
-}
 
 @test "members.yaml is what the chart gives, and bad values are refused" {
     diff <("$K/render.sh") "$K/members.yaml"

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# What chart.bats and kubernetes.bats share: a Kubernetes with an application that checks what it reads.
+# What the tests with kubelets share: a Kubernetes with an application that checks what it reads.
 
 open_world() { # open_world NODES [IMAGE...]
     local volume
