@@ -26,4 +26,14 @@ static inline size_t utf8_decode(const void *text, size_t left, uint32_t *code)
     return len;
 }
 
+/* Where the character begins to which the byte text[at] belongs, so a text may be cut there. */
+static inline size_t utf8_start(const void *text, size_t at)
+{
+    const unsigned char *p = text;
+
+    for (int i = 0; i < 3 && at > 0 && (p[at] & 0xC0) == 0x80; i++)
+        at--;
+    return at;
+}
+
 #endif

@@ -50,6 +50,22 @@ plain() { quorumfs follow --plain --once --state state "$tree" "$@"; }
     holds loaded '1\n1\n'
 }
 
+@test "the long output of a check is cut between characters" {
+    local pad wide=$'\xf0\x9f\x98\x80'
+    for pad in '' x xx xxx; do
+        printf %s "$pad" "$(printf "$wide%.0s" {1..5000})" "$pad" >said
+        run plain etc --check "cat $S/said; false"
+        same status "$status" 1
+        [[ $output == *"$wide ... $wide"* ]]
+        same "other bytes" "$(LC_ALL=C sed -E "s/($wide)+//g" <<<"$output" | LC_ALL=C tr -d '\n -~')" ''
+    done
+}
+
+@test "a check that drops root reads the files by relative paths" {
+    plain etc --check "setpriv --reuid 54321 --regid 54321 --clear-groups cat conf >$S/seen"
+    holds seen '1\n'
+}
+
 @test "an original keeps its setgid bit, and a file in the place of a directory is saved" {
     install -m 2755 /dev/null etc/conf
     fails_with 'the reload failed' plain etc --reload '! test -s conf'

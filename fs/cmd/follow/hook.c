@@ -18,13 +18,14 @@
 #include "fs/cmd/follow/hangup.h"
 #include "store/base/clock.h"
 #include "store/base/fds.h"
+#include "store/base/utf8.h"
 
 enum { LOOK_MS = 10, OUTPUT_MAX = 16 << 20, SHOWN_MAX = 16 << 10, QUOTED_MAX = 360 };
 
 struct output {
     int fd; /* -1: nobody writes any more */
     size_t total;
-    struct buf last; /* SHOWN_MAX bytes at most */
+    struct buf last; /* the characters of the last SHOWN_MAX bytes */
 };
 
 /* One read takes all that a pipe holds. */
@@ -42,8 +43,10 @@ static void take_output(struct output *o)
     o->total += (size_t)n;
     client_memory(buf_append(&o->last, bytes, (size_t)n) ? NULL : o);
     if (o->last.len > SHOWN_MAX) {
-        memmove(o->last.data, o->last.data + o->last.len - SHOWN_MAX, SHOWN_MAX);
-        o->last.len = SHOWN_MAX;
+        const size_t cut = utf8_start(o->last.data, o->last.len - SHOWN_MAX);
+
+        o->last.len -= cut;
+        memmove(o->last.data, o->last.data + cut, o->last.len);
     }
 }
 
@@ -196,8 +199,9 @@ int hook_run(struct client *c, const struct hook *h, const char *dir, int64_t re
     failure = run(c, h, dir, rev, &said);
     close(names);
     if (failure && said.len > QUOTED_MAX)
-        client_explain(c, "the %s %s%.*s ... %s", h->name, failure, QUOTED_MAX / 2, buf_cstr(&said),
-                       buf_cstr(&said) + said.len - QUOTED_MAX / 2);
+        client_explain(c, "the %s %s%.*s ... %s", h->name, failure,
+                       (int)utf8_start(said.data, QUOTED_MAX / 2), buf_cstr(&said),
+                       buf_cstr(&said) + utf8_start(said.data, said.len - QUOTED_MAX / 2));
     else if (failure)
         client_explain(c, "the %s %s%s", h->name, failure, buf_cstr(&said));
     buf_fini(&said);
