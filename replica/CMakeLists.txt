@@ -80,6 +80,7 @@ add_library(qfs_replica STATIC
     guard/guard_disk.c
     guard/guard_elect.c
     guard/guard_follower.c
+    guard/guard_heap.c
     guard/guard_leader.c
     guard/guard_marker.c
     guard/guard_members.c

@@ -59,8 +59,8 @@ int guard__step(struct guard *g, struct raft_event event)
     if (has_stopped(g))
         return RAFT_SHUTDOWN;
     event.time = now_ms(g);
-    rv = raft_step(g->raft, &event, &update);
-    if (rv && event.type == RAFT_TRANSFER) /* it has changed nothing */
+    rv = guard__checked_step(g->raft, &event, &update);
+    if (rv && rv != RAFT_NOMEM && event.type == RAFT_TRANSFER) /* a refusal has changed nothing */
         return rv;
     if (rv)
         return guard__fail(g, "libraft", rv);

@@ -38,6 +38,9 @@ void guard__finish(struct guard *g);
 void guard__tick_cb(struct raft_io *io);
 void guard__receive_cb(struct raft_io *io, struct raft_message *m);
 
+/* guard_heap.c: raft_step. After RAFT_NOMEM, libraft can take no further step. */
+int guard__checked_step(struct raft *raft, struct raft_event *event, struct raft_update *update);
+
 /* guard_disk.c */
 void guard__store_vote(struct guard *g);
 void guard__store_entries(struct guard *g, uint64_t first, const struct raft_entry *entries,

@@ -180,10 +180,6 @@ static void installed_cb(struct raft_io_snapshot_put *req, int status)
     g->applied = g->marker.at.index;
     g->log_bytes = 0;
     guard__step(g, event);
-    if (guard_stored(g) != g->applied) { /* libraft does not report this, and has freed too much */
-        raft_configuration_init(&g->raft->configuration);
-        guard__fail(g, WRITING, RAFT_NOMEM);
-    }
     guard__finish(g);
 }
 

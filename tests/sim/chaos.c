@@ -441,8 +441,6 @@ static void restart_turn(struct member *none, void *arg)
 
 void chaos_start(void)
 {
-    if (world.opt.scarce)
-        memory_start();
     if (!world.opt.lives)
         world_after(world.knobs.client, NULL, client_turn, NULL);
     world_after(world.knobs.trouble, NULL, trouble_turn, NULL);

@@ -239,7 +239,7 @@ int main(int argc, char **argv)
         case 'd': opt.drift = true; break;
         case 'D': opt.drift = opt.slewed = true; break;
         case 't': opt.ms = (unsigned)strtoul(optarg, NULL, 0); break;
-        case 'a': opt.scarce = true; break;
+        case 'a': memory_start(); break;
         case 'f': opt.store = true; break;
         case 'l': opt.lives = opt.store = true; break;
         case 'k': opt.locks = opt.lives = opt.store = true; break;

@@ -196,7 +196,6 @@ static void start(struct member *m)
     m->inflight = 0;
     m->seen_commit = 0;
     m->led_term = 0;
-    m->recv = NULL;
     fsm_open(m);
     rv = build(m);
     raft_set_install_snapshot_timeout(m->raft, INSTALL_MS);

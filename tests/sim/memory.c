@@ -5,17 +5,11 @@
 
 enum { ONE_IN = 1000 };
 
-/* There it frees a configuration twice if it cannot decode it, which would end all members here. */
-static bool is_in_start_of_libraft(const struct member *m)
-{
-    return m->raft->update && !m->recv;
-}
-
 static bool fails(void)
 {
     struct member *m = world_member();
 
-    if (!m || world.healed || is_in_start_of_libraft(m) || world_random(ONE_IN) != 0)
+    if (!m || world.healed || world_random(ONE_IN) != 0)
         return false;
     world_log(m, "trouble: an allocation fails");
     m->lacked_memory = true;

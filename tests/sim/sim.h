@@ -27,7 +27,6 @@ struct options {
     bool locks;        /* the mount's side of locks, on members and readers: locks/ */
     bool progress;     /* members tell their progress, and judge each other at a start */
     bool sick;         /* one sick machine at a time, with the default timeouts: sick.c */
-    bool scarce;       /* now and then an allocation of libraft or the guard fails */
     bool drift;        /* clocks differ in rate */
     bool slewed;       /* by as much as chrony can make them */
     unsigned fresh_off; /* enum fresh_rule that are switched off */
@@ -260,7 +259,7 @@ uint64_t lives_newest(void);            /* index of the newest command that any 
 void lives_rewind(uint64_t index);      /* as check_rewind, for all checks; no member runs */
 void lives_describe(void);              /* on standard output: those that have not */
 
-/* memory.c: for `scarce` */
+/* memory.c: from now on, some allocations of libraft and the guard fail */
 void memory_start(void);
 
 /* sick.c, handshake.c */
