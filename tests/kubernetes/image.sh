@@ -4,7 +4,7 @@
 #   image.sh base                  Debian 12, made of its packages
 #   image.sh pause                 what Kubernetes runs in each pod, on that base
 #   image.sh with PROGRAM FOLDER   the Containerfile's image, with a program that is built already
-#                                  A third word names its source tree, and a fourth its tag.
+#                                  A third word names the source tree of its scripts, a fourth its tag.
 #   image.sh of PACKAGE FOLDER     the Containerfile's image, with the program of that .deb
 #   image.sh prepare               fills the guests' cache, so that the first three need no network
 #   image.sh whole                 a test: builds the Containerfile, runs it, and prints its size
@@ -48,12 +48,15 @@ make_libraries() { build "$1" --target libraries; }
 libraries() { echo "$(cached libraries "$(<"$examples/Containerfile")" make_libraries)/image.tar"; }
 
 with() {
-    local container from version
-    examples=${3:-$source_tree}/examples/container
+    local container from version libraft
     from=$(libraries) version=${4:-$("$1" --version | awk '{ print $2; exit }')}
+    examples=${3:-$source_tree}/examples/container
     mkdir "$2/build" && cd "$2/build"
     container=$(engine from -q "docker-archive:$from")
     engine copy -q "$container" "$1" /usr/bin/quorumfs
+    libraft=$(ldd "$1" | awk '/libraft/ { print $3 }') # which releases up to 0.6.0 load
+    [ -z "$libraft" ] ||
+        engine copy -q "$container" "$(realpath "$libraft")" "/usr/lib/${libraft##*/}"
     engine copy -q "$container" "$examples"/{entrypoint,supervise,member}.sh /
     [ ! -e "$examples/kubernetes" ] || engine copy -q "$container" "$examples/kubernetes" /kubernetes
     engine config --entrypoint '["/entrypoint.sh"]' "$container"
