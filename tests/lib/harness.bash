@@ -322,11 +322,17 @@ daemon_kill() { # kill -9, and takes the dead mount away
 
 # allow_log REGEX: errors and warnings that match are expected until the end of this case. In
 # setup_file, that holds for all cases.
-allow_log() { printf '%s\n' "$1" >>"$QFS_ROOT/allowed${BATS_TEST_NUMBER:-}"; }
+allow_log() {
+    local file=$QFS_ROOT/allowed
+    ! in_a_case || file+=$BATS_TEST_NUMBER
+    printf '%s\n' "$1" >>"$file"
+}
+
+in_a_case() { ((${BATS_TEST_NUMBER:-0} > 0)); } # outside one, newer releases of bats set it to -1
 
 # After the last case, the lines that no teardown has checked can be from any case.
 allowed_in_log() {
-    if [ -z "${BATS_TEST_NUMBER:-}" ]; then
+    if ! in_a_case; then
         cat "$QFS_ROOT"/allowed*
     else
         cat "$QFS_ROOT/allowed"
