@@ -624,12 +624,7 @@ check_last_backup() {
     return 1
 }
 
-do_status() {
-    local status=0
-    if [ "$engine" = kubectl ]; then
-        check_pods || status=1
-        check_last_backup || status=1
-    fi
+check_members() {
     survey 0
     need_one_cluster
     read -r sound _ <<<"$full"
@@ -637,6 +632,16 @@ do_status() {
     [ -z "$empty" ] || echo "these members have no data:$empty" >&2
     [ -n "$sound" ] && step "$sound" ask status "$@" && [ -z "$away$empty" ] || return
     [ "$engine" != kubectl ] || check_secrets
+}
+
+# The pods come last, since a rollout may end during `status --wait`.
+do_status() {
+    local status=0
+    (check_members "$@") || status=$?
+    if [ "$engine" = kubectl ]; then
+        check_pods || status=1
+        check_last_backup || status=1
+    fi
     return $status
 }
 
