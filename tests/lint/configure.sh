@@ -32,9 +32,12 @@ fake fuse3 3.10.5
 refused 'fuse3 from 3.14' 'found 3.10.5' libfuse3-dev
 # Neither the system's libraft nor an unpacked one is taken if it is untested.
 fake raft 0.23.0
-mkdir "$tmp/libraft-0.22"
+mkdir -p "$tmp/libraft-0.22/include"
 touch "$tmp/libraft-0.22/libraft.a"
 cp "$tmp/pc/raft.pc" "$tmp/libraft-0.22"
+BUILD_DIR=$tmp refused incomplete "$tmp/libraft-0.22"
+touch "$tmp/libraft-0.22/include/raft.h"
+fake raft 0.23.0
 BUILD_DIR=$tmp refused 'libraft 0.22.0 or 0.22.1' 'found 0.23.0' libraft-dev
 # A source tree without an unpacked one, and no mirror.
 mkdir "$tmp/source"
