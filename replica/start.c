@@ -312,6 +312,7 @@ static int start_raft(struct replica *r, struct buf *why)
         return raft_error(r, rv, why);
     _Static_assert((int)MEMBER_SEGMENT_BYTES == SEGMENT_ALLOCATED_BYTES, "the disk's budget counts the log's segments");
     r->guard.marker_bytes = fsm_marker_bytes();
+    r->in_flight.min_commands = IN_FLIGHT_MIN_COMMANDS;
     network_install(r);
     rv = guard_init(&r->guard, &r->raft, &r->io, r->id.member_id, &hooks);
     if (rv)

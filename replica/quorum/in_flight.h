@@ -9,7 +9,11 @@
 
 #include "replica/guard/guard.h"
 
-enum { IN_FLIGHT_MAX = 4 };
+enum {
+    IN_FLIGHT_MAX = 4,
+    /* Each entry costs all members processor time, so a smaller one would lower the rate. */
+    IN_FLIGHT_MIN_COMMANDS = 16,
+};
 
 struct in_flight {
     struct in_flight_entry {
@@ -19,11 +23,12 @@ struct in_flight {
     } ring[IN_FLIGHT_MAX];
     unsigned first, n;
     size_t bytes;
+    size_t min_commands; /* so many have to wait for an entry beside others; simulations have 0 */
 };
 
 struct replica;
 
-bool in_flight_admits_entry(struct replica *r);
+bool in_flight_admits_entry(struct replica *r);            /* under the lock of submit.h */
 struct guard_request *in_flight_next(struct in_flight *f); /* for the next proposal */
 void in_flight_add(struct in_flight *f, size_t bytes);     /* that one was accepted */
 void in_flight_remove(struct in_flight *f, const struct guard_request *oldest);

@@ -235,6 +235,18 @@ static void large_commands_are_in_flight_alone_and_do_not_starve(void **state)
     }
 }
 
+static void a_further_entry_needs_enough_commands(void **state)
+{
+    (void)state;
+    let_entries_overlap();
+    r->in_flight.min_commands = 3;
+    send_commands(2, 2, STORE_OP_COMMIT, 1);
+    send_commands(3, 1, STORE_OP_COMMIT, 1);
+    assert_int_equal(r->in_flight.n, 1);
+    send_commands(READER, 1, STORE_OP_COMMIT, 1);
+    assert_int_equal(r->in_flight.n, 2);
+}
+
 static void nothing_follows_an_entry_that_is_overdue(void **state)
 {
     (void)state;
@@ -271,6 +283,7 @@ int main(int argc, char **argv)
         TEST(only_a_few_entries_are_in_flight),
         TEST(entries_in_flight_share_the_budget_of_one),
         TEST(large_commands_are_in_flight_alone_and_do_not_starve),
+        TEST(a_further_entry_needs_enough_commands),
         TEST(nothing_follows_an_entry_that_is_overdue),
         TEST(only_those_who_lose_commands_send_again),
     };
