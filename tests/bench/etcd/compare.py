@@ -104,15 +104,15 @@ def zone_cases(on_follower: bool) -> list[Case]:
         return Case(name, load, list(rows), 3, files, directory, on_follower, length)
 
     pause = Row("a put after a pause, p50", "p50", 1.0), flushes, replace(written, goal=1.2)
-    own = Row("64 writers of own files, rate", "rate", 1.0 if on_follower else 1.1)
-    new = Row("64 writers of new files, rate", "rate", 0.75 if on_follower else None)
+    own = Row("64 writers of own files, rate", "rate", 1.5)
+    new = Row("64 writers of new files, rate", "rate", 0.74 if on_follower else 0.84)
     return [
         case("mount-pause", "pause -k 1", "pause", *pause, length=8),
         case("pause", "pause -k 1", "", pause[0], length=4),
         case("mount-put", "put -k 1", "own", Row("one writer, p50", "p50"), length=1),
         case("mount-put64", "put -n 64 -c 64 -k 64", "own -n 64", own, flushes, written),
         case("mount-new64", "put -n 64 -c 64 -k 1000000", "create -n 64", new),
-        case("put64", "put -n 64 -c 2", "", Row("64 writers, rate", "rate", 1.3), flushes, written),
+        case("put64", "put -n 64 -c 2", "", Row("64 writers, rate", "rate", 2.0), flushes, written),
     ]
 
 
