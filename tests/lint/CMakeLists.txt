@@ -14,7 +14,7 @@ qfs_lint(tidy ${CMAKE_CURRENT_SOURCE_DIR}/tidy.sh ${PROJECT_SOURCE_DIR} ${flags}
 qfs_lint(man ${CMAKE_CURRENT_SOURCE_DIR}/man.sh ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR}/fs/manual $<TARGET_FILE:quorumfs>)
 qfs_lint(assertions ${CMAKE_CURRENT_SOURCE_DIR}/assertions.py ${PROJECT_SOURCE_DIR})
 qfs_lint(symbols ${CMAKE_CURRENT_SOURCE_DIR}/symbols.py ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
-qfs_lint(portable ${CMAKE_CURRENT_SOURCE_DIR}/portable.sh ${PROJECT_SOURCE_DIR} $<TARGET_OBJECTS:quorumfs> ${PROJECT_BINARY_DIR})
+qfs_lint(portable ${CMAKE_CURRENT_SOURCE_DIR}/portable.sh ${PROJECT_SOURCE_DIR} $<TARGET_OBJECTS:quorumfs> ${PROJECT_BINARY_DIR} ${RAFT_FOLDER})
 qfs_lint(install ${CMAKE_CURRENT_SOURCE_DIR}/install.sh ${PROJECT_BINARY_DIR})
 qfs_lint(completion ${CMAKE_CURRENT_SOURCE_DIR}/completion.sh ${PROJECT_SOURCE_DIR} $<TARGET_FILE:quorumfs>)
 qfs_lint(package ${CMAKE_CURRENT_SOURCE_DIR}/package.sh ${PROJECT_BINARY_DIR})

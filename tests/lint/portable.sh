@@ -1,6 +1,7 @@
 #!/bin/bash
-# portable.sh ROOT MAIN BUILD: the object file MAIN and the libraries of any BUILD, linked as for the
-# preset `portable`, need only symbols of the glibc that the manual promises.
+# portable.sh ROOT MAIN BUILD [RAFT]: the object file MAIN, the libraries of any BUILD and the libraft
+# in the folder RAFT, linked as for the preset `portable`, need only symbols of the glibc that the
+# manual promises.
 set -euo pipefail
 export LC_ALL=C
 root=$1 main=$2 build=$3 recipe=$1/fs/package/portable.cmake
@@ -14,6 +15,7 @@ trap 'rm -rf "$tmp"' EXIT
 
 mapfile -t ours < <(find "$build"/{fs,replica,store} -name '*.a')
 mapfile -t theirs < <(grep -oP '[a-z0-9_-]+(?=:lib[a-z0-9-]+-dev)' "$recipe" | sed 's/.*/-l:lib&.a/')
+theirs+=(${4:+"-L$4"} -l:libraft.a)
 cc -D_GNU_SOURCE -I "$root" -r -o "$tmp/program" "$main" "$root/fs/mount/host/portable.c" \
     "-Wl,--strip-debug,$(grep -oP 'LINKER:\K--wrap[^)]*' "$recipe")" \
     -Wl,--start-group "${ours[@]}" "${theirs[@]}" -lgcc -l:libc_nonshared.a -Wl,--end-group
