@@ -11,7 +11,7 @@ teardown() { leave_cluster_test; }
 
 busy() { within $((${QFS_BUSY_SECONDS:-0} + 120)) python3 -B "$BATS_TEST_DIRNAME/busy.py" "$1" "$M1/$T" "$M2/$T" "${@:2}"; }
 
-# bats test_tags=slow
+# bats test_tags=timed
 @test "a put that stands alone takes at most 16 requests" {
     busy lone
 }
