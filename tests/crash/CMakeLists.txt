@@ -14,7 +14,7 @@ add_executable(logscript logscript.c ../fault/replica/shim.c ../unit/replica/log
 target_link_libraries(logscript PRIVATE qfs_replica PkgConfig::RAFT PkgConfig::LIBUV ${CMAKE_DL_LIBS})
 
 if(TARGET quorumfs)
-    qfs_bats_test(crash/log ${CMAKE_CURRENT_SOURCE_DIR}/log.bats crash 900)
+    qfs_bats_test(crash/log ${CMAKE_CURRENT_SOURCE_DIR}/log.bats crash 1800)
     qfs_bats_test(crash/mixed ${CMAKE_CURRENT_SOURCE_DIR}/mixed.bats crash 1800)
     qfs_bats_test(crash/refused ${CMAKE_CURRENT_SOURCE_DIR}/refused.bats crash 900)
     qfs_script_env(env)

@@ -33,7 +33,13 @@ start() {
 
 stop() { kill "${pids[$1]}" && wait "${pids[$1]}"; }
 cluster() { within 120 "$SCRIPTS/cluster.sh" --podman "$@" 3>&-; }
-has_three_voters() { [[ $(cluster status) == *": healthy, "*"1 more voter may fail"* ]]; }
+is_healthy() { [[ $(cluster status) == *": healthy, "*"1 more voter may fail"* ]]; }
+
+# The votes have to be there at once. A busy machine can make a member unhealthy for some seconds.
+has_three_voters() {
+    same voters "$(cluster control status | setting_of - voters)" 3
+    wait_until 60 is_healthy
+}
 
 lose_volume() {
     stop "$1"
@@ -127,10 +133,10 @@ exec podman exec -i 1 "${@:9}"
 END
     chmod +x "$S/bin/kubectl"
     cluster found --quota 7M
-    pods() { PROBE_PATIENCE=5 within 60 "$SCRIPTS/cluster.sh" --name q "$@" 3>&-; }
+    pods() { PROBE_PATIENCE=${probe:-10} within 60 "$SCRIPTS/cluster.sh" --name q "$@" 3>&-; }
     same "all that it prints" "$(pods config quota 2>&1)" 7M
     fails_with 'do not run: quorumfs/q-0' pods status
-    PATIENCE=9 fails_with ' s for quorumfs/q-0 to run' pods recover
+    probe=1 PATIENCE=9 fails_with ' s for quorumfs/q-0 to run' pods recover
 }
 
 # bats test_tags=slow

@@ -171,7 +171,7 @@ END
     cluster backup "$S/backup.db"
     flock "$S/api.lock" rm "$S/api/q-ci"
     wait_until 60 test -s "$S/api/q-ci"
-    cluster status
+    cluster status --wait
     stop 0
     rm "$S/api/q-state"
     start 0
@@ -322,14 +322,14 @@ END
 @test "status fails while the state Secret is one from before a restore" {
     use_kubectl 0
     start_alone
-    cluster status
+    cluster status --wait
     cp "$S/api/q-state" "$S/old"
     cluster backup "$S/backup.db"
     cluster restore "$S/backup.db"
     flock "$S/api.lock" cp "$S/old" "$S/api/q-state"
-    fails_with 'a restarted pod would not come back' cluster status
+    fails_with 'a restarted pod would not come back' cluster status --wait
     flock "$S/api.lock" rm "$S/api/q-state"
-    cluster status
+    cluster status --wait
 }
 
 # bats test_tags=slow
