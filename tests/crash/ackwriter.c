@@ -1,8 +1,10 @@
 /* ackwriter: writers that know what was acknowledged, and the check that it is there.
  *
- *   ackwriter write TREE STATE SEED [WRITERS [BIG]]   writers run until the tree fails or SIGTERM (then each ends its commit);
- *                                                     status 1 on an errno that a tree that goes away does not give
- *   ackwriter verify TREE STATE                       every acknowledged commit is there, whole; prints what is not
+ *   ackwriter write TREE STATE SEED [WRITERS [BIG [QUICK]]]
+ *       Writers run until the tree fails, or until SIGTERM (then each ends its commit). The status is 1 on an errno that a tree that
+ *       goes away does not give. After QUICK commits they write only small contents, with pauses, so that a slow disk can keep up.
+ *   ackwriter verify TREE STATE
+ *       Every acknowledged commit is there, whole. It prints what is not.
  *
  * Each writer has FILES files of its own, and all append lines to one shared file. A commit has a number; number and file decide the
  * content (or that the file is removed), so that any content can be told to be whole. STATE, a file outside the tree that all writers
@@ -37,6 +39,7 @@ struct state { /* the file STATE */
     struct mark shared[WRITERS_MAX]; /* lines in the shared file: 1 to this number are there */
     uint64_t writers;                /* how many run */
     uint64_t big;                    /* contents up to BIG_MAX bytes */
+    uint64_t quick_until;            /* the value of n_acked from which the writers slow down */
     uint64_t appending;              /* the shared file that is appended to: shared.N */
     _Atomic uint64_t n_acked;        /* acknowledgements so far */
     _Atomic uint64_t stopping;       /* writers end after their present commit */
@@ -156,6 +159,11 @@ static int put_in_place(int *fd, const char *path, const char *p, size_t n)
     return fsync(*fd);
 }
 
+static bool is_quick(const struct state *state)
+{
+    return state->n_acked < state->quick_until;
+}
+
 static int write_own(struct writer *w, int file)
 {
     char path[64];
@@ -165,7 +173,7 @@ static int write_own(struct writer *w, int file)
     own_path(w, file, path);
     if (is_removal(seq))
         return unlink(path) && errno != ENOENT ? -1 : 0;
-    n = content_of(w->state->big, w->me, file, seq, w->buf);
+    n = content_of(w->state->big && is_quick(w->state), w->me, file, seq, w->buf);
     switch (draw(w, 4)) {
     case 0: return put_by_truncate(path, w->buf, n, false);
     case 1: return put_by_truncate(path, w->buf, n, true);
@@ -232,6 +240,8 @@ static int writer_main(struct state *state, int me, uint64_t seed)
     while (!state->stopping) {
         if (step(&w))
             break;
+        if (!is_quick(state))
+            nanosleep(&(struct timespec){.tv_nsec = 200000000}, NULL);
     }
     if (state->stopping || is_end(errno))
         return 0;
@@ -407,7 +417,7 @@ int main(int argc, char **argv)
     struct state *state;
 
     if (argc < 4 || (!strcmp(argv[1], "write") && argc < 5)) {
-        fprintf(stderr, "usage: ackwriter write TREE STATE SEED [WRITERS [BIG]] | verify TREE STATE\n");
+        fprintf(stderr, "usage: ackwriter write TREE STATE SEED [WRITERS [BIG [QUICK]]] | verify TREE STATE\n");
         return 2;
     }
     state = map_state(argv[3]);
@@ -423,6 +433,7 @@ int main(int argc, char **argv)
         return verify(state);
     state->writers = argc > 5 ? strtoul(argv[5], NULL, 10) : WRITERS;
     state->big = argc > 6 && atoi(argv[6]);
+    state->quick_until = argc > 7 ? state->n_acked + strtoull(argv[7], NULL, 10) : UINT64_MAX;
     if (state->writers < 1 || state->writers > WRITERS_MAX)
         return 2;
     return run_writers(state, strtoull(argv[4], NULL, 10));

@@ -50,8 +50,10 @@ cluster_on() {
 
 # ---- Writers ----
 
+# The members without a recorded disk are far quicker. Writers without a limit would outrun the
+# others, and fill their disks. 1000 commits have about 30M, which is enough for a marker.
 writers_begin() { # writers_begin N: on that member
-    ackwriter write "$QFS_ROOT/m$1" "$QFS_ROOT/state" "$RANDOM" 4 1 >>writers 2>&1 3>&- &
+    ackwriter write "$QFS_ROOT/m$1" "$QFS_ROOT/state" "$RANDOM" 4 1 1000 >>writers 2>&1 3>&- &
     writers=$!
     wait_until 20 writer_began "$writers" "$QFS_ROOT/m$1"
 }
@@ -179,7 +181,7 @@ survives_cuts_of_refusal() { # survives_cuts_of_refusal FUNCTION of refused.bash
 
 @test "one member loses power while the others go on, and catches up" {
     local round length
-    DISK_SIZE=1G cluster_on ext4 3 1 # the writers add about 60M in each round
+    DISK_SIZE=1G cluster_on ext4 3 1
     for round in $(seq "${QFS_CUTS:-4}"); do
         hand_over $((round % 2 ? 1 : 3)) # it leads in every second round
         writers_begin 2
