@@ -102,6 +102,7 @@ struct fs {
     struct fence_wait *fences;       /* fence.c: the requests that wait */
     int64_t expire_ns;               /* grant.c: when it looks for old grants; 0: there are none */
     int64_t leaving_until_ns; /* gate.c: so long the kernel keeps no attributes of the root */
+    struct store_attr root;          /* attr.c: as it was last read; its `ino` is 0 before that */
     uint64_t n_lines;                /* order.c: so many were begun */
     uint64_t n_stand_ins;            /* inode.c: so many were made */
     struct replay *replay;           /* what inotify must be told: replay.h */

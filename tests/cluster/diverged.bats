@@ -127,3 +127,17 @@ write_is_restored() {
     grep 'too far behind' "$M2.log"
     [ ! -e "$D2/diverged-1" ]
 }
+
+# bats test_tags=slow
+@test "a member that may read nothing of its database says so in its own health" {
+    needs_failpoints
+    fork_history
+    touch "$QFS_ROOT/hold"
+    QUORUMFS_FAILPOINTS="replica.install.verify=hold:$QFS_ROOT/hold" QUORUMFS_TIMEOUT=5s members_start 2
+    wait_until 60 grep 'this database has to be replaced' "$M2.log"
+    grep 'the database is damaged' "$M2/.quorum/health"
+    same member "$(said_by 2 member)" 2
+    fails_with 'Input/output error' ls "$M2/.quorum/local"
+    rm "$QFS_ROOT/hold"
+    wait_until 60 is_reported
+}

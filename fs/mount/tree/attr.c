@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "fs/mount/commit/commit.h"
 #include "fs/mount/commit/locked.h"
@@ -130,6 +131,21 @@ static bool attr_for_kernel(struct fs *fs, struct inode *in, uint64_t ino, enum 
     return attr->size != told.size || attr->nlink != told.nlink;
 }
 
+/* The path to .quorum/status and health leads through the root, and they have to tell of a database
+ * that cannot be read. If the rights of the root were never seen, only our own user passes. */
+static int attr_remember_root(struct fs *fs, int err, struct store_attr *attr)
+{
+    if (!err)
+        fs->root = *attr;
+    if (err != QE_CORRUPT)
+        return err;
+    if (fs->root.ino)
+        *attr = fs->root;
+    else
+        *attr = (struct store_attr){.ino = STORE_ROOT_INO, .mode = S_IFDIR | 0700, .nlink = 2, .uid = geteuid(), .gid = getegid()};
+    return 0;
+}
+
 /* `shown`: the answer goes to a program, as for stat(2). Other answers are for the kernel alone. */
 static void attr_reply(fuse_req_t req, fuse_ino_t node, int fd, const struct handle *asked, bool shown, double keep_s)
 {
@@ -140,6 +156,8 @@ static void attr_reply(fuse_req_t req, fuse_ino_t node, int fd, const struct han
     struct stat st;
     int err = attr_told_by(fs, node, tid, fd, asked, &attr);
 
+    if (node == STORE_ROOT_INO)
+        err = attr_remember_root(fs, err, &attr);
     if (err == QE_NOENT && content_deleted_at(fs, inode_ino(fs, node), &attr))
         err = 0; /* the kernel found its name before it was deleted: there are attributes, as on any disk */
     if (err) {
