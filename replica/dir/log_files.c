@@ -203,11 +203,13 @@ int log_files_append(const char *dir, struct appender *a, const struct segment_e
     const size_t batch_bytes = segment_batch_bytes(entries, n);
     const size_t old = a->segment.used % SEGMENT_BLOCK, filled = old + batch_bytes;
     const size_t from = a->segment.used - old, to = end_of_write(a, batch_bytes, is_busy);
-    uint8_t *bytes = aligned_alloc(SEGMENT_BLOCK, to - from);
+    /* With aligned_alloc, glibc 2.36 does not reuse a freed buffer, so the heap would grow. */
+    uint8_t *memory = malloc(SEGMENT_BLOCK + to - from), *bytes;
     int err = 0;
 
-    if (!bytes)
+    if (!memory)
         return QE_NOMEM;
+    bytes = memory + SEGMENT_BLOCK - (uintptr_t)memory % SEGMENT_BLOCK;
     memcpy(bytes, a->last_block, old);
     segment_encode_batch(entries, n, bytes + old);
     memset(bytes + filled, 0, to - from - filled);
@@ -219,7 +221,7 @@ int log_files_append(const char *dir, struct appender *a, const struct segment_e
     } else {
         err = cannot("write", path_in(dir, SEGMENT_OPEN_NAME, a->segment.number).text, why);
     }
-    free(bytes);
+    free(memory);
     return err;
 }
 
