@@ -8,10 +8,15 @@
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
-enum { MEMBER_BYTES_MAX = 256 << 20, TOKEN_REPLIES_MAX = 64 << 20 };
+enum { MEMBER_BYTES_MAX = 256 << 20, TOKEN_REPLIES_MAX = 64 << 20, LARGE_BYTES = 4 << 20 };
 
 static const int64_t SILENT_NS = 60 * SECOND;
 static const int64_t TELL_NS = 2 * SECOND;
+
+static bool is_large(const struct job *job)
+{
+    return job->size > LARGE_BYTES;
+}
 
 static void drop_text(struct token_server *ts, struct job *job)
 {
@@ -94,6 +99,8 @@ static void answered(struct token_server_request *done)
     struct token_server *ts = done->token_server;
 
     ts->workers.n_busy--;
+    if (is_large(job))
+        ts->workers.has_large_job = false;
     job->token->has_worker = false;
     job->stage = JOB_REPLIES;
     drop_text(ts, job);
@@ -107,12 +114,21 @@ static void answered(struct token_server_request *done)
 
 /* ---- Waiting for a worker ---- */
 
-/* A token gets one worker, and none while its clients are slow to take their replies. */
+/* A token gets one worker, and none while its clients are slow to take their replies. Large
+ * requests take turns, since a worker needs memory for a further copy. Their uploads do not, or a
+ * slow client would hold up the others. */
+static bool has_to_wait(const struct token_server *ts, const struct job *job)
+{
+    if (job->token->has_worker || job->token->replies > TOKEN_REPLIES_MAX)
+        return true;
+    return is_large(job) && ts->workers.has_large_job;
+}
+
 void jobs_dispatch(struct token_server *ts)
 {
     for (struct job *job = ts->waiting, *next; job && ts->replies < MEMBER_BYTES_MAX; job = next) {
         next = job->next;
-        if (job->token->has_worker || job->token->replies > TOKEN_REPLIES_MAX)
+        if (has_to_wait(ts, job))
             continue;
         if (!pool_have_room(ts))
             return;
@@ -120,6 +136,8 @@ void jobs_dispatch(struct token_server *ts)
         job->stage = JOB_RUNS;
         job->token->has_worker = true;
         ts->workers.n_busy++;
+        if (is_large(job))
+            ts->workers.has_large_job = true;
         (void)token_server_expect(ts, &job->done, answered);
         pool_run(ts, job);
     }

@@ -86,6 +86,7 @@ struct job { /* a Request, from its first byte to the last one of its reply */
 struct pool {
     pthread_t threads[TOKEN_SERVER_WORKERS];
     size_t n_threads, n_busy;
+    bool has_large_job;
     pthread_cond_t has_work;
     struct job *jobs; /* under the token server's lock, as the next one is */
     bool stop;

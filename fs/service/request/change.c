@@ -1,5 +1,6 @@
 /* Makes a transaction of a Change, as root would make it by tree.tar, and commits it. permit.c has
  * checked its paths. */
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -224,6 +225,16 @@ static int add(struct changer *c, const Qfr__Entry *e)
     return err ? err : take_entry(c, e);
 }
 
+/* The transaction makes its own copy of the content. */
+static int move_entry(struct changer *c, Qfr__Entry *e)
+{
+    const int err = explain(c, e->path, add(c, e));
+
+    free(e->content.data);
+    e->content = (ProtobufCBinaryData){0};
+    return err;
+}
+
 /* ---- The transaction ---- */
 
 /* A new name may be free again later. The list of its directory never is as before, so a repetition
@@ -264,7 +275,7 @@ static int stage(struct changer *c)
     if (!err)
         err = for_each(c, x->touched, x->n_touched, touch);
     for (size_t i = 0; !err && i < x->n_entries; i++)
-        err = explain(c, x->entries[i]->path, add(c, x->entries[i]));
+        err = move_entry(c, x->entries[i]);
     if (!err)
         err = take(c, &(struct unpack_record){.kind = UNPACK_END}, NULL);
     if (!err && x->is_put && x->n_entries)
@@ -295,7 +306,7 @@ static int check_limits(struct request *r, const Qfr__Change *x)
     return r->sv.opt->read_only ? QE_ROFS : 0;
 }
 
-int request_change(struct request *r, const Qfr__Change *change)
+int request_change(struct request *r, Qfr__Change *change)
 {
     const struct perm root = {0};
     struct changer c = {

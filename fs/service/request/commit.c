@@ -1,6 +1,7 @@
 #include "fs/service/request/commit.h"
 
 #include <inttypes.h>
+#include <malloc.h>
 #include <poll.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -50,8 +51,25 @@ struct commit {
     const struct store_command *as;
     struct txn *t;
     struct txn_part part;
+    size_t untrimmed_bytes;
     struct answer result; /* of the command that makes the changes */
 };
+
+/* Frees the contents of the part that was just encoded. The log and the store grow in the heaps of
+ * other threads, so the memory has to go back to the kernel. */
+static void free_contents(struct commit *c)
+{
+    enum { TRIM_BYTES = 4 << 20 };
+
+    for (const struct store_op *op = c->part.ops; op < c->part.ops + c->part.n_ops; op++)
+        if (op->n_edits)
+            edits_fini(&txn_node_find(c->t, op->ino ? op->ino : op->new_ino)->edits);
+    c->untrimmed_bytes += c->part.bytes;
+    if (c->untrimmed_bytes < TRIM_BYTES)
+        return;
+    malloc_trim(0);
+    c->untrimmed_bytes = 0;
+}
 
 static int send_parts(struct commit *c, uint64_t id)
 {
@@ -68,6 +86,7 @@ static int send_parts(struct commit *c, uint64_t id)
         buf_clear(&encoded);
         err = c->r->cancel.is_cancelled(c->r->cancel.data) ? QE_SHUTDOWN
                                                            : txn_part_encode(&c->part, &encoded);
+        free_contents(c);
         op.bytes = (struct store_bytes){encoded.data, encoded.len};
         if (!err)
             err = submit_op(c->r, *c->as, op, &answer);

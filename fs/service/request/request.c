@@ -114,13 +114,15 @@ static void release(void *data, void *memory)
     free(memory);
 }
 
-static int run_call(struct request *r, const char *body, size_t len)
+/* `body` lies in `text`, which is freed once it is decoded. */
+static int run_call(struct request *r, struct buf *text, const char *body, size_t len)
 {
     size_t left = len + (32 << 20);
     ProtobufCAllocator allocator = {allocate, release, &left};
     Qfr__Request *call = qfr__request__unpack(&allocator, len, (const uint8_t *)body);
     int err = call ? permit_call(r, call) : QE_INVAL;
 
+    buf_fini(text);
     if (!err && call->kind_case == QFR__REQUEST__KIND_LIST)
         err = request_list(r, call->list);
     else if (!err && call->kind_case == QFR__REQUEST__KIND_LOG)
@@ -157,18 +159,19 @@ static int come_to_head(struct request *r)
     return err;
 }
 
-static int run(struct request *r, char *text, size_t len)
+static int run(struct request *r, struct buf *text)
 {
-    char *body = text, *path = strsep(&body, "\n");
+    char *body = (char *)text->data, *path = strsep(&body, "\n");
     const char *verb = strsep(&path, " ");
     const bool is_call = !strcmp(verb, "call");
     const int err = is_call || r->token ? come_to_head(r) : 0;
+    size_t len;
 
     if (err || !path || !body)
         return err ? err : QE_INVAL;
-    len -= (size_t)(body - text);
+    len = text->len - (size_t)(body - (char *)text->data);
     if (is_call)
-        return run_call(r, body, len);
+        return run_call(r, text, body, len);
     if (!strcmp(verb, "read"))
         return r->token ? permit_read_file(r, path) : request_read_file(r, path);
     if (r->token)
@@ -186,17 +189,19 @@ static void log_failure(struct request *r, const char *head, int err)
               tells_why ? buf_cstr(&r->why) : "");
 }
 
-int request_answer(struct request *r, char *text, size_t len)
+int request_answer(struct request *r, struct buf *text)
 {
     struct replica_status status;
     struct buf all = {0};
     char head[128]; /* the verb and its path */
     int result, err;
 
-    snprintf(head, sizeof head, "%.*s", (int)strcspn(text, "\n"), text);
+    if (buf_reserve(text, 1)) /* for the NUL of buf_cstr */
+        return QE_NOMEM;
+    snprintf(head, sizeof head, "%.*s", (int)strcspn(buf_cstr(text), "\n"), buf_cstr(text));
     replica_status(r->sv.replica, &status);
     r->sv.member = status.member;
-    result = run(r, text, len);
+    result = run(r, text);
     if (result)
         log_failure(r, head, result);
     err = buf_printf(&all, "%d", fs_errno(result));
@@ -224,7 +229,7 @@ void request_answer_token(struct fs_options *opt, struct staging_queue *staging,
                         .token = req->token,
                         .token_rev = req->token_rev};
 
-    if (request_answer(&r, (char *)req->text.data, req->text.len))
+    if (request_answer(&r, &req->text))
         buf_fini(&r.content);
     req->reply = r.content;
     req->file = r.file;

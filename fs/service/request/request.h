@@ -25,9 +25,9 @@ struct request {
     int64_t file_bytes;
 };
 
-/* A NUL has to follow the text. r->content gets the whole answer, with its first line. 0 or
- * QE_NOMEM. */
-int request_answer(struct request *r, char *text, size_t len);
+/* The text may be freed on the way. r->content gets the whole answer,
+ * with its first line. 0 or QE_NOMEM. */
+int request_answer(struct request *r, struct buf *text);
 
 /* The same for the hook of replica. */
 void request_answer_token(struct fs_options *opt, struct staging_queue *staging,
@@ -54,7 +54,8 @@ const char *permit_entry(const struct request *r, const Qfr__Entry *e);
 /* ---- list.c, change.c ---- */
 
 int request_list(struct request *r, const Qfr__List *list);
-int request_change(struct request *r, const Qfr__Change *change);
+/* It frees the contents of the entries. */
+int request_change(struct request *r, Qfr__Change *change);
 
 /* ---- files.c: `path` is below .quorum ---- */
 

@@ -101,9 +101,8 @@ static void serve(struct control_socket *s, int fd)
                         .staging = s->staging};
     struct buf text = {0};
 
-    if (receive_all(&c, &text) && !buf_append(&text, "", 1) &&
-        !replica_reader(s->replica, &r.sv.reader) &&
-        !request_answer(&r, (char *)text.data, text.len - 1))
+    if (receive_all(&c, &text) && !replica_reader(s->replica, &r.sv.reader) &&
+        !request_answer(&r, &text))
         send_answer(&c, &r);
     if (r.sv.reader)
         store_reader_close(r.sv.reader);
