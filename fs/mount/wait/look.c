@@ -52,7 +52,7 @@ struct lookers {
     pthread_mutex_t lock; /* of the rest */
     pthread_cond_t more, ended;
     struct look_job *first, **last; /* the queue */
-    int n_running;
+    int n_busy; /* threads that have taken a job */
     bool stop;
 };
 
@@ -159,14 +159,15 @@ static void *look_main(void *arg)
         ls->first = j->next;
         if (!ls->first)
             ls->last = &ls->first;
+        ls->n_busy++;
         pthread_mutex_unlock(&ls->lock);
         look_at(j);
         pthread_mutex_lock(&ls->lock);
         if (!ls->stop) /* else nobody may be there any more to settle it */
             look_post_unlocking(ls, j);
+        if (--ls->n_busy == 0 && ls->stop)
+            pthread_cond_signal(&ls->ended);
     }
-    if (--ls->n_running == 0)
-        pthread_cond_signal(&ls->ended);
     pthread_mutex_unlock(&ls->lock);
     return NULL;
 }
@@ -176,9 +177,6 @@ static void looker_add(struct lookers *ls)
     if (ls->n == LOOKERS_MAX || pthread_create(&ls->threads[ls->n], NULL, look_main, ls))
         return;
     ls->n++;
-    pthread_mutex_lock(&ls->lock);
-    ls->n_running++;
-    pthread_mutex_unlock(&ls->lock);
 }
 
 static struct lookers *lookers_new(void)
@@ -264,7 +262,8 @@ bool look_none(const struct fs *fs)
     return true;
 }
 
-/* Ends the threads. False: one stands still, with a process that waits for another file system. */
+/* Ends the threads. False: one stands still, with a process that waits for another file system.
+ * An idle thread only needs a processor to end, so it has no deadline. */
 static bool lookers_end(struct lookers *ls)
 {
     const int64_t until_ns = clock_boottime_ns() + CLOSE_WAIT_S * INT64_C(1000000000);
@@ -273,9 +272,9 @@ static bool lookers_end(struct lookers *ls)
     pthread_mutex_lock(&ls->lock);
     ls->stop = true;
     pthread_cond_broadcast(&ls->more);
-    while (ls->n_running && cond_wait_until(&ls->ended, &ls->lock, until_ns))
+    while (ls->n_busy && cond_wait_until(&ls->ended, &ls->lock, until_ns))
         ;
-    ended = ls->n_running == 0;
+    ended = ls->n_busy == 0;
     pthread_mutex_unlock(&ls->lock);
     return ended;
 }
