@@ -151,6 +151,25 @@ what_cannot_go_on_fails() { # SIGNAL
     wait "${started[0]}" || true
 }
 
+# bats test_tags=slow
+@test "announce keeps its lease if a second restart fails its first call after a restart" {
+    local lease
+    "$QUORUMFS" announce "$T/service" up --ttl 1h -- sleep 1000 3>&- &
+    started=($!)
+    wait_until 10 eval "((\$(pgrep -wc -P ${started[0]}) > 1))" # until its keeper has the thread that watches
+    lease=$(fact "$T/service" lease)
+    strace -f -p "$(pgrep -P "${started[0]}")" -P "$Q/leases/$lease/alive" -e trace=openat \
+        -e inject=openat:error=ECONNABORTED:when=1 2>"$S/calls" 3>&- &
+    started+=($!)
+    wait_until 10 grep -q attached "$S/calls"
+    restart HUP
+    wait_until 10 grep -qx 'quorumfs_leases_kept 1' "$Q/metrics"
+    grep INJECTED "$S/calls"
+    same lease "$(fact "$T/service" lease)" "$lease"
+    kill "${started[0]}"
+    wait "${started[@]}" || true
+}
+
 @test "a crash during a lookup does not unmount what is on that name" {
     needs_failpoints
     mkdir "$T/inside"

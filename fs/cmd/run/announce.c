@@ -14,6 +14,7 @@
 
 #include "fs/cmd/base/child.h"
 #include "fs/cmd/base/cleanup.h"
+#include "fs/cmd/endpoint/endpoint.h"
 #include "fs/cmd/endpoint/mount/control.h"
 #include "fs/cmd/endpoint/mount/mount.h"
 #include "fs/cmd/endpoint/open.h"
@@ -104,16 +105,22 @@ static int look_at_file(const struct announcement *a)
     return getxattr(file, "user.quorum.lease", NULL, 0) < 0 ? errno : 0;
 }
 
-/* A restart of the member ends `alive`, but not the lease. */
+/* A restart of the member ends `alive`, but not the lease. A second restart may fail the open that
+ * follows the first one. */
 static bool holds_lease(struct announcement *a)
 {
-    if (has_lease(a))
-        return true;
-    if (a->alive >= 0) {
-        close(a->alive);
+    enum { OPENS_MAX = 3 };
+    bool may_exist = a->alive >= 0;
+
+    for (int opens = 0; !has_lease(a); opens++) {
+        if (!may_exist || opens == OPENS_MAX)
+            return false;
+        if (a->alive >= 0)
+            close(a->alive);
         a->alive = open(client_format(a->c, "%s/alive", a->lease), O_WRONLY | O_CLOEXEC);
+        may_exist = a->alive >= 0 || endpoint_has_restarted(errno);
     }
-    return has_lease(a);
+    return true;
 }
 
 /* The lease ends if the member is cut off or mounted anew. The file may be removed or replaced.
