@@ -54,12 +54,14 @@
 #include "fs/mount/wait/work.h"
 #include "fs/service/request/request.h"
 #include "store/base/clock.h"
+#include "store/base/failpoint.h"
 
 #define SPIN_NS INT64_C(50000)
 #define SPIN_STOLEN_NS INT64_C(500000) /* a look that took this long was interrupted by somebody else's work */
 #define SPIN_REST_NS INT64_C(1000000000)
 #define STOP_READS_NS INT64_C(1000000000)
-#define LEFT_NS INT64_C(100000000) /* far more than the kernel takes to send that request: fs.left_ns */
+/* Far more than the kernel takes to send that request, unless its process gets no processor: fs.left_ns. */
+#define LEFT_NS (FAILPOINT("fs.left.long") ? INT64_C(5000000000) : INT64_C(100000000))
 enum {
     SPIN_MISSES = 3,
     HOLD_MAX = 16,        /* requests whose commands and barriers are passed on together */

@@ -1,6 +1,10 @@
 # What the tests of mount/replay*.bats share: inotify for what other members change. Changes are made through a socket of the daemon that passes
 # them off as another member's; all else is real. Loaded behind the harness.
-setup_file() { needs_failpoints && root_file && export QUORUMFS_TEST_INJECT=$QFS_ROOT/inject && daemon_start; }
+setup_file() {
+    # Otherwise a local change is told twice if its writer or the store waits 100 ms for a processor.
+    is_timed || export QFS_TEST_FAILPOINTS=fs.replay.long=error${QFS_TEST_FAILPOINTS:+,$QFS_TEST_FAILPOINTS}
+    needs_failpoints && root_file && export QUORUMFS_TEST_INJECT=$QFS_ROOT/inject && daemon_start
+}
 teardown_file() { unmount_file; }
 setup() {
     needs_failpoints
@@ -70,6 +74,7 @@ command_waits() { [ "$(sed -n 's/^quorumfs_commands_waiting //p' "$MNT/.quorum/m
 # held_daemon OPTION...: one whose store carries out no command as long as there is $S/hold.
 held_daemon() {
     cd "$QFS_ROOT" && daemon_stop && QUORUMFS_FAILPOINTS=replica.store=hold:$S/hold daemon_start "$@" && cd "$T" || return 1
+    wait_until 10 eval '! command_waits' # a daemon serves before it has its second block of inode numbers
 }
 usual_daemon() {
     cd "$QFS_ROOT" && daemon_stop && daemon_start && cd "$T" || return 1

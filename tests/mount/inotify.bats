@@ -1,7 +1,8 @@
 # inotify for what local programs do: per name, the same sequence of events as on tmpfs (but for those that only tell of reading).
 # Each commit is followed by one more IN_MODIFY, some milliseconds later. So that event has no fixed place: programs.bats judges it.
 load ../lib/harness
-setup_file() { mount_file; }
+# Without the failpoint, a change is told twice if its writer or the store waits 100 ms for a processor.
+setup_file() { QUORUMFS_FAILPOINTS=fs.replay.long=error mount_file; }
 teardown_file() { unmount_file; }
 setup() {
     enter_test

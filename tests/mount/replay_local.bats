@@ -51,7 +51,7 @@ END
 
 @test "a lock waits for that size until the timeout, or until the member stops" {
     cd "$QFS_ROOT" && daemon_stop
-    QUORUMFS_FAILPOINTS=replayer.call=hold:$S/hold daemon_start --timeout 2s
+    QUORUMFS_FAILPOINTS=replayer.call=hold:$S/hold daemon_start --timeout 5s # after twice that, the worker is replaced
     put "$T/f" old
     actor_start A
     A open 3 "$T/f" w

@@ -23,6 +23,7 @@ listing() { find . -mindepth 1 -printf '%p %y %m %U:%G %s %T@ %i %l\n' | sort; f
 # A daemon that acts on a failpoint of its own: daemon_with FAILPOINTS [OPTION...].
 daemon_with() {
     QUORUMFS_FAILPOINTS=$1 daemon_start "${@:2}"
+    wait_until 10 eval '! command_waits' # a daemon serves before it has its second block of inode numbers
     cd "$T"
 }
 
@@ -312,12 +313,12 @@ held_new() { # held_new TEXT: a daemon that commits nothing for now, and actor A
     needs_failpoints
     daemon_stop
     local timeout wanted
-    for timeout in "$LONG" 1s; do
+    for timeout in "$LONG" 3s; do
         held_daemon --timeout "$timeout"
         touch "$S/hold"
-        [ $timeout = 1s ] || { (wait_until 5 command_waits; sleep 0.5; rm "$S/hold") 3>&- & }
-        python3 -c '
-import errno, os, time
+        [ $timeout = 3s ] || { (wait_until 5 test -s "$S/child" && waits "$(<"$S/child")"; rm "$S/hold") 3>&- & }
+        within 30 python3 -c '
+import errno, os, sys, time
 def attempt(call, fd):
     try:
         call(fd)
@@ -326,20 +327,18 @@ def attempt(call, fd):
         return e.errno
 fd = os.open("f", os.O_WRONLY | os.O_CREAT)
 os.write(fd, b"x")
-r, w = os.pipe()
 child = os.fork()
 if child == 0:
-    os.close(w)
-    os.read(r, 1) # the opener is about to close
-    time.sleep(0.2)
+    while "quorumfs_commands_waiting 0" in open(sys.argv[1]).read():
+        time.sleep(0.01)
+    open(sys.argv[2], "w").write(str(os.getpid()))
     os._exit(attempt(os.fsync, fd))
-os.close(w)
 closed = attempt(os.close, fd)
 for e in closed, os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
-    print(errno.errorcode.get(e, "ok"))' >"$S/said"
-        [ $timeout != 1s ] && wanted='ok ok' || wanted='ETIMEDOUT ETIMEDOUT'
+    print(errno.errorcode.get(e, "ok"))' "$MNT/.quorum/metrics" "$S/child" >"$S/said"
+        [ $timeout != 3s ] && wanted='ok ok' || wanted='ETIMEDOUT ETIMEDOUT'
         same "close and fsync" "$(paste -sd' ' "$S/said")" "$wanted"
-        [ $timeout != 1s ] || expect_log 'commit.*timed out'
+        [ $timeout != 3s ] || expect_log 'commit.*timed out'
         rm -f "$S/hold"
         daemon_kill
     done
@@ -452,7 +451,8 @@ open(sys.argv[2], "w").write(said)' "$1" "$S/closed" 3>&- &
     touch "$S/hold"
     closes new
     wait_until 10 test -e "$S/closed.now"
-    wait_until 10 waits $CLOSING
+    waits $CLOSING
+    stat -f "$MNT" >/dev/null # requests are read in their order
     kill -TERM "$(daemon_pid)"
     wait_until 10 eval '! mounted'
     rm "$S/hold"
@@ -460,13 +460,14 @@ open(sys.argv[2], "w").write(said)' "$1" "$S/closed" 3>&- &
     cd /
     daemon_gone 0
     same close "$(cat "$S/closed")" ok
-    daemon_with "fs.look=hold:$S/hold" --timeout 5s
+    daemon_with "fs.look=hold:$S/hold,fs.left.long=error" --timeout 5s
     same content "$(cat f)" new
     touch "$S/hold"
     rm "$S/closed.now"
     closes newer
     wait_until 10 test -e "$S/closed.now"
-    wait_until 10 waits $CLOSING
+    waits $CLOSING
+    stat -f "$MNT" >/dev/null # requests are read in their order
     allow_log 'cannot be looked at: its thread is left behind'
     kill -TERM "$(daemon_pid)"
     wait $CLOSING # when its time is up, and the end of the file is what commits

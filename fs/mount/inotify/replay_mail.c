@@ -18,6 +18,8 @@
 
 #include "fs/mount/inotify/replay_parts.h"
 #include "store/base/clock.h"
+#include "store/base/failpoint.h"
+#include "store/base/units.h"
 
 enum { REREAD_EVENTS = 512, OWN_MAX = 1 << 20 };
 #define OPEN_NS INT64_C(100000000) /* all commands of a batch are answered within this time */
@@ -31,6 +33,11 @@ static int64_t bytes_max(void)
         return atoll(test);
 #endif
     return REPLAY_BYTES_MAX;
+}
+
+int64_t replay__grace_ns(int64_t usual_ns)
+{
+    return FAILPOINT("fs.replay.long") ? 5 * SECOND : usual_ns;
 }
 
 void replay__mail_init(struct replay *r)
@@ -271,7 +278,7 @@ int replay__mail_expire(struct replay *r, int64_t now_ns)
     pthread_mutex_lock(&r->lock);
     if (r->open) {
         open = true;
-        any = now_ns - r->open->applied_ns >= OPEN_NS && orphan_open(r);
+        any = now_ns - r->open->applied_ns >= replay__grace_ns(OPEN_NS) && orphan_open(r);
     }
     if (any)
         atomic_store(&r->has_mail, true);

@@ -145,7 +145,7 @@ static void tell_closing(struct replay *r, int64_t now_ns)
 {
     struct replay_closing *c;
 
-    while ((c = r->closing) && now_ns - c->closed_ns >= RELEASE_NS) {
+    while ((c = r->closing) && now_ns - c->closed_ns >= replay__grace_ns(RELEASE_NS)) {
         replay__own_add(r, REPLAY_CONTENT, c->ino, 0, c->rev, now_ns);
         HASH_DEL(r->closing, c);
         free(c);

@@ -224,6 +224,8 @@ struct replay {
 
 /* replay_mail.c: changes between the threads. */
 #define REPLAY_BYTES_MAX (INT64_C(64) << 20) /* of mail and queue: beyond this `behind` begins */
+/* After this time a local change is told, even if the kernel may still tell it too. Tests that compare events make it longer. */
+int64_t replay__grace_ns(int64_t usual_ns);
 void replay__mail_init(struct replay *r);
 void replay__mail_fini(struct replay *r);
 /* Takes the changes in front of the first open one, oldest first. The caller frees them. NULL:
