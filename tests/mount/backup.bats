@@ -172,10 +172,10 @@ load ../lib/commands
     on_terminal "'$QUORUMFS' init second --join 127.0.0.1:$port --listen 127.0.0.1:$((port + 1))" >seen &
     pid=$!
     quorumfs init third --join "127.0.0.1:$port" --listen "127.0.0.1:$((port + 2))" >/dev/null 2>plain &
-    wait_until 10 grep -aq 'joining: 1 s' seen || true
+    wait_until 10 grep -aq 'joining: [1-9][0-9]* s' seen || true
     kill -CONT "$(daemon_pid)"
     wait "$pid"
     wait_until 10 test -e third/CURRENT
-    grep -aq $'joining: 1 s.*\e\\[Kjoined the cluster' seen
+    grep -aq $'joining: [1-9][0-9]* s.*\e\\[Kjoined the cluster' seen
     ! grep -a joining: plain || false
 }

@@ -192,7 +192,8 @@ END
         pids+=($!)
     done
     for pid in "${pids[@]}"; do waits "$pid"; done
-    same threads "$(ls "/proc/$(daemon_pid)/task" | wc -l)" "$tasks"
+    tasks=$(($(ls "/proc/$(daemon_pid)/task" | wc -l) - tasks))
+    ((tasks <= 5)) || fail "$tasks more threads" # the four workers and a checkpoint start when they are needed
     within 30 stat "$MNT" >/dev/null
     within 30 ls "$MNT/.quorum" >/dev/null
     within 30 cat "$MNT/.quorum/status" "$MNT/.quorum/health" >/dev/null

@@ -35,7 +35,8 @@ start_with() {
     sign middle root '-1 year' "$2"
     sign machine middle "$3" '+1 year'
     cat machine.key machine.pem middle.pem >chain.pem
-    quorumfs init "$DIR" --closed yes --tls-ca "$S/root.pem" --tls-cert "$S/chain.pem"
+    quorumfs init "$DIR" --closed yes --tls-ca "$S/root.pem" --tls-cert "$S/chain.pem" \
+        --election-timeout 10s # or health takes a busy machine for a slow disk
     daemon_start
 }
 

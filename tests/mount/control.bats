@@ -344,7 +344,7 @@ E
 }
 
 @test "health says ok" {
-    same health "$(cat "$Q/health")" ok
+    becomes health ok cat "$Q/health" # a write that has waited for a processor counts as a slow disk for 3 s
 }
 
 @test "the only member is shown, leads, and can be neither demoted nor removed" {

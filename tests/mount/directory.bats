@@ -9,12 +9,15 @@ export TSAN_OPTIONS=report_thread_leaks=0
 
 health_says() { grep -q "$1" "$MNT/.quorum/health"; }
 
+# A member serves before it has allocated its two spare segments, and stops if that fails.
+has_spare_segments() { (($(find "$DIR/raft" -name 'open-*' -size 8M | wc -l) >= 3)); }
+
 # begin_closed: a cluster of one on loopback that takes in who is invited; $port is free.
 begin_closed() {
     allow_coming_and_going
     allow_log 'replica: .*2 voters'
     port=$(next_ports)
-    quorumfs init "$DIR" --listen "127.0.0.1:$((port + 1))" --closed yes
+    quorumfs init "$DIR" --listen "127.0.0.1:$((port + 1))" --closed yes "${PATIENT[@]}"
     daemon_start
     line=$(quorumfs invite "$MNT")
 }
@@ -48,6 +51,7 @@ begin_closed() {
 
 @test "a member that is alone refuses writes when its directory is deleted, and serves reads" {
     daemon_start
+    wait_until 10 has_spare_segments
     mkdir "$MNT/d"
     save "$MNT/d/f" precious
     allow_log 'the data directory .* is deleted'
@@ -60,6 +64,7 @@ begin_closed() {
 
 @test "a member stops when another process makes a cluster in its emptied directory" {
     daemon_start
+    wait_until 10 has_spare_segments
     allow_log 'the data directory'
     kill -STOP "$(daemon_pid)"
     rm -rf "${DIR:?}"/*
@@ -74,6 +79,9 @@ begin_closed() {
     begin_closed
     quorumfs init "$DIR.2" --join "$line" --listen "127.0.0.1:$port"
     second daemon_start
+    second wait_until 10 has_spare_segments
+    becomes role voter cat "$MNT/.quorum/members/2/role"
+    save "$MNT.2/f" joined # the files that a join changes have been written by now
     allow_log 'the data directory .* is deleted: remove this member'
     wait_until 10 rm -rf "$DIR.2" # the daemon may create a file meanwhile
     second daemon_gone 1

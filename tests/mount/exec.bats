@@ -157,7 +157,7 @@ assert subprocess.run([\"setsid\", \"-w\", \"cat\", \"f\"], capture_output=True)
     needs_quorumfs
     needs_failpoints
     daemon_stop
-    QUORUMFS_FAILPOINTS="fs.look=hold:$S/hold" daemon_start --timeout 1s
+    QUORUMFS_FAILPOINTS="fs.look=hold:$S/hold" daemon_start --timeout 5s # the commits have to succeed within it
     mkdir -p "$T"
     cd "$T"
     touch "$S/hold"

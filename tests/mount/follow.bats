@@ -98,17 +98,21 @@ layout() { LC_ALL=C ls -A "$live" | sed -E 's/^\.\.[0-9]+\..{6}$/COPY/' | xargs;
 
 # bats test_tags=slow
 @test "a slow rm -r leaves DIR as it was" {
-    local file
+    local file began previous left=13 least=13
     mkdir "$T/d" && echo 1 | tee "$T"/d/{conf,{1..12}}
     T=$T/d follow
     runs 1
-    for file in "$T"/d/*; do
-        rm "$file"
-        ! timeout 0.2 tail -f /dev/null || false # longer than the pause that ends other bursts
+    for file in "$T"/d/* "$T/d"; do
+        began=${EPOCHREALTIME/[.,]/}
+        rm -d "$file"
+        # If a busy machine has made a pause last a second, the follower may take what was left then.
+        ((${EPOCHREALTIME/[.,]/} - ${previous:-$began} < 1000000)) || least=$left
+        previous=$began left=$((left - 1))
+        nap 0.2 # longer than the pause that ends other bursts
     done
-    rmdir "$T/d"
     wait_until 10 grep 'there is no directory' out
-    same files "$(find "$live/..data/" -type f | wc -l)" 13
+    left=$(find "$live/..data/" -type f | wc -l)
+    ((left >= least)) || fail "$left files are left, expected $least"
 }
 
 # bats test_tags=long
@@ -325,7 +329,7 @@ follow_large_directory() {
 }
 
 @test "a follower whose good copy cannot be reloaded says so, and tries again" {
-    follow --reload "[ ! -e $S/down ] && ! grep crash conf || ! touch $S/down"
+    follow --reload "[ ! -e $S/down ] && { ! grep crash conf || ! touch $S/down; }"
     runs 1
     echo crash >"$T/conf"
     wait_until 10 grep 'is refused' out

@@ -41,7 +41,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     start_on_disk
     save "$MNT/f" kept
     quorumfs backup "$MNT" "$S/backup.db"
-    holds "$MNT/.quorum/health" 'ok\n'
+    becomes health ok cat "$MNT/.quorum/health"
     [ -s "$DIR/ballast" ]
 }
 
@@ -154,6 +154,12 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     for n in {1..20}; do wait_until 30 put_large "more$n"; done
 }
 
+# A member that runs may take room while its disk is being filled.
+pause_second() {
+    kill -STOP "$(second daemon_pid)"
+    wait_until 10 stands_still "$(second daemon_pid)"
+}
+
 # Member 2 is a standby with a small disk.
 two_members() {
     local port
@@ -161,7 +167,7 @@ two_members() {
     allow_coming_and_going
     allow_log 'ballast|takes no changes until there is disk space|replica: .*2 voters|no space left'
     small_disk
-    quorumfs init "$DIR" --listen "127.0.0.1:$port"
+    quorumfs init "$DIR" --listen "127.0.0.1:$port" "${PATIENT[@]}"
     daemon_start
     ln -s disk/data "$DIR.2"
     quorumfs init disk/data --join "127.0.0.1:$port" --listen "127.0.0.1:$((port + 1))"
@@ -176,8 +182,7 @@ two_members() {
     local i
     two_members
     head -c 1000000 /dev/urandom >large
-    kill -STOP "$(second daemon_pid)" # or it takes room while the disk is being filled
-    wait_until 10 stands_still "$(second daemon_pid)"
+    pause_second
     rm disk/data/ballast
     fill_disk $((20 << 20))
     for i in {1..30}; do cp large "$MNT/large$i"; done
@@ -193,7 +198,9 @@ two_members() {
 @test "a follower with a full disk stays mounted, says so on all members, and catches up" {
     local i
     two_members
+    pause_second
     fill_disk 0
+    kill -CONT "$(second daemon_pid)"
     head -c 1000000 /dev/zero >large
     for i in {1..40}; do cp large "$MNT/large$i"; done
     wait_until 30 health_has '^member 2: the disk of the data directory is full'

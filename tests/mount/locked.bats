@@ -6,15 +6,19 @@ setup_file() {
     root_file || return
     local points="fs.commit.fail=while:$QFS_ROOT/fail,store.commit=hold:$QFS_ROOT/commits"
     points+=",fs.entry.late=while:$QFS_ROOT/lookups,fs.entry.hold=hold:$QFS_ROOT/lookups"
+    points+=",fs.commit.no_rest=while:$QFS_ROOT/no_rest"
     QUORUMFS_FAILPOINTS=$points daemon_start
 }
 teardown_file() { unmount_file; }
 setup() { enter_test; }
 teardown() {
-    rm -f "$QFS_ROOT/fail" "$QFS_ROOT/commits" "$QFS_ROOT/lookups"
+    rm -f "$QFS_ROOT"/{fail,commits,lookups,no_rest}
     [ "$QFS_TEST_ON" = tmpfs ] || kill -CONT "$(daemon_pid)"
     leave_test
 }
+
+# A locked file is committed after a second of rest. Some cases need each commit at a certain step.
+no_idle_commits() { touch "$QFS_ROOT/no_rest"; }
 
 # ---- Contents and sizes ----
 
@@ -94,6 +98,7 @@ for i in range(30):
 # A has locked f, and has it open by two nodes: 3 is of an alias, and 4 is of the real one.
 two_nodes() {
     needs_quorumfs
+    no_idle_commits
     actor_start A
     actor_start B setsid
     A open 3 f +c
@@ -360,6 +365,7 @@ E
     needs_quorumfs
     needs_failpoints
     needs_shared_mappings
+    no_idle_commits
     put f 0
     for name in A B C; do
         actor_start $name setsid
@@ -439,6 +445,7 @@ commits_fail() {
 
 @test "each holder is told when the pages of a shared mapping are lost" {
     needs_shared_mappings
+    no_idle_commits
     put f '0 0'
     actor_start A
     actor_start B setsid

@@ -138,7 +138,8 @@ for i in range(200):
 P
     local all=$!
     wait_until 30 has_waiters 200
-    same threads "$(ls "/proc/$(daemon_pid)/task" | wc -l)" "$threads"
+    threads=$(($(ls "/proc/$(daemon_pid)/task" | wc -l) - threads))
+    ((threads <= 5)) || fail "$threads more threads" # the four workers and a checkpoint start when they are needed
     calls_wait 200
     exec 9>&-
     wait $all

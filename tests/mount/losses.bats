@@ -214,7 +214,7 @@ leave_to_child() { # B has only inherited the file, so its close does not wait f
     expect_log 'qfs-linger was killed: it is started again'
     [ "$(keeper)" != "$old" ]
     [ "$(keeper)" != 0 ]
-    same health "$(cat "$MNT/.quorum/health")" ok
+    becomes health ok cat "$MNT/.quorum/health"
     A open 3 "$T/f" r
     restart KILL
     A read 3 99

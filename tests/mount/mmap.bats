@@ -1,9 +1,16 @@
 # Memory mapped files: private always; shared if the kernel can do it with direct I/O, else a clear ENODEV.
 load ../lib/harness
-setup_file() { mount_file; }
+setup_file() {
+    root_file || return 1
+    export QFS_TEST_FAILPOINTS=fs.commit.no_rest=while:$QFS_ROOT/no_rest${QFS_TEST_FAILPOINTS:+,$QFS_TEST_FAILPOINTS}
+    daemon_start
+}
 teardown_file() { unmount_file; }
 setup() { enter_test; }
-teardown() { leave_test; }
+teardown() {
+    rm -f "$QFS_ROOT/no_rest"
+    leave_test
+}
 
 shared_or_skip() { # shared_or_skip ACTOR FD: maps it shared as number 1, or sees the documented error
     "$1" mmap "$2" 1 s 4096 2>/dev/null && return
@@ -255,6 +262,7 @@ with open(sys.argv[1], "rb") as f, mmap.mmap(f.fileno(), 0, flags=mmap.MAP_PRIVA
 
 # under_flock FLAGS: L locks f as flock(1) does, and has the children A and B. A maps the file.
 under_flock() {
+    touch "$QFS_ROOT/no_rest" # a second of rest would commit what a kill has to drop
     put f count=0
     actor_start L
     L open 3 f "$1"

@@ -128,7 +128,7 @@ for i in range(3000):
     os.close(fd)
 E
     x "echo $(rev) > $Q/compact"
-    wait_until 20 eval "[ \$(stat -c %s $DIR/state-1.db-wal) -lt 16000000 ]"
+    wait_until 20 eval "[ \$(stat -c %s $DIR/state-1.db-wal) -le $((32 << 20)) ]" # beside a slow checkpoint it grows to this limit
     cat <&8 >"$S/rest"
     [ "$(stat -c %s "$S/rest")" -gt 0 ]
 }
@@ -147,7 +147,7 @@ E
     needs_failpoints
     cd /
     daemon_stop
-    QUORUMFS_FAILPOINTS=replica.passing.named daemon_start
+    QUORUMFS_FAILPOINTS=replica.passing.named=error daemon_start
     cp "$Q/snapshot.db" "$S/copy.db"
     same "copy" "$(sqlite3 "$S/copy.db" 'PRAGMA integrity_check')" ok
     same "files in DIR" "$(ls "$DIR" | grep -c snapshot)" 0

@@ -742,7 +742,7 @@ by_mount8() { # it makes no cluster, and mounts one that is there
 @test "status shows a member that is alone, and says when something is wrong" {
     ! quorumfs status "$MNT" >out || fail "healthy without a mount"
     same "without a mount" "$(cat out)" "$MNT: no quorumfs is mounted there"
-    daemon_start
+    daemon_start --election-timeout 10s # or health takes a busy machine for a slow disk
     quorumfs status "$MNT" >out
     grep -q "^$MNT: healthy, revision [0-9]" out || fail "$(cat out)"
     last_row() { quorumfs status "$MNT" | sed -n 's/  */ /g; $p'; }

@@ -119,7 +119,7 @@ def compactor(mnt, stop, out, keep):
             at = revision(q) - keep
             if at > copied:
                 db = '%s.db.%d' % (out, copies)
-                shutil.copyfile(q + '/snapshot.db', db)
+                os.rename(shutil.copyfile(q + '/snapshot.db', out + '.part'), db) # a kill may cut the copy short
                 copied, copies = newest(db), copies + 1
             if 1 < at <= copied:
                 fd = os.open(q + '/compact', os.O_WRONLY)

@@ -185,6 +185,16 @@ def count(dir):
     return sum(len(files) for _, _, files in os.walk(dir))
 
 
+def lists_one_revision(dir):
+    """A directory that is removed after the open is empty, as on any disk."""
+    fd = os.open(dir, os.O_RDONLY)
+    try:
+        names = os.listdir(fd)
+        assert len(names) == 10 or (not names and os.fstat(fd).st_nlink == 0), names
+    finally:
+        os.close(fd)
+
+
 def looker(i, until, out, mnt, want):
     n = [0, 0]
     while time.time() < until:
@@ -194,8 +204,7 @@ def looker(i, until, out, mnt, want):
             assert got in (0, want), got
             name = '%s/pub/tree/d0' % mnt
             try:
-                names = os.listdir(name)
-                assert len(names) == 10, names # a directory handle lists one revision
+                lists_one_revision(name)
             except FileNotFoundError:
                 pass
             except OSError as e:
