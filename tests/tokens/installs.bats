@@ -66,6 +66,23 @@ plain() { quorumfs follow --plain --once --state state "$tree" "$@"; }
     holds seen '1\n'
 }
 
+# strace holds the new process before it has asked to die with its parent. It lets go when it is killed.
+# bats test_tags=slow
+@test "the reload of a follower that has just been killed does not begin" {
+    local tracer hook
+    strace -fo trace -e prctl -e inject=prctl:delay_enter=600s \
+        "$QUORUMFS" follow --plain --once --state state "$tree" etc --reload "touch $S/reloaded" 3>&- &
+    tracer=$!
+    wait_until 60 grep PDEATHSIG trace
+    hook=$(awk '/PDEATHSIG/ { print $1 }' trace)
+    kill -9 "$(pgrep -P "$tracer")"
+    wait_until 60 grep 'killed by SIGKILL' trace
+    kill -9 "$tracer"
+    wait "$tracer" || true
+    wait_until 60 eval "! process_runs $hook"
+    absent reloaded
+}
+
 @test "an original keeps its setgid bit, and a file in the place of a directory is saved" {
     install -m 2755 /dev/null etc/conf
     fails_with 'the reload failed' plain etc --reload '! test -s conf'

@@ -73,15 +73,18 @@ static void start_relay(struct client *c, int pipe)
     _exit(0);
 }
 
-static _Noreturn void become(const char *command, const char *dir, const char *rev, int output)
+static _Noreturn void become(const char *command, const char *dir, const char *rev, int output,
+                             pid_t parent)
 {
     const int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
 
     hangup_block(false);
-    if (setpgid(0, 0) || prctl(PR_SET_PDEATHSIG, SIGKILL) || dup2(null, STDIN_FILENO) < 0 ||
-        dup2(output, STDOUT_FILENO) < 0 || dup2(output, STDERR_FILENO) < 0 || chdir(dir) ||
-        setenv("PWD", dir, 1) || setenv("QUORUMFS_REVISION", rev, 1) ||
-        signal(SIGPIPE, SIG_DFL) == SIG_ERR || execl("/bin/sh", "sh", "-c", command, (char *)NULL))
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != parent)
+        _exit(OPTS_EXIT_FAILED);
+    if (setpgid(0, 0) || dup2(null, STDIN_FILENO) < 0 || dup2(output, STDOUT_FILENO) < 0 ||
+        dup2(output, STDERR_FILENO) < 0 || chdir(dir) || setenv("PWD", dir, 1) ||
+        setenv("QUORUMFS_REVISION", rev, 1) || signal(SIGPIPE, SIG_DFL) == SIG_ERR ||
+        execl("/bin/sh", "sh", "-c", command, (char *)NULL))
         client_warn("cannot run it in \"%s\": %s", dir, strerror(errno));
     _exit(OPTS_EXIT_FAILED);
 }
@@ -130,6 +133,7 @@ static void pass_on(const struct hook *h, struct buf *output, struct buf *all)
 static const char *run(struct client *c, const struct hook *h, const char *dir, int64_t rev,
                        struct buf *said)
 {
+    const pid_t parent = getpid();
     struct output o = {0};
     const char *failure;
     int ends[2];
@@ -140,7 +144,7 @@ static const char *run(struct client *c, const struct hook *h, const char *dir, 
     o.fd = ends[0];
     pid = fcntl(o.fd, F_SETFL, O_NONBLOCK) ? -1 : fork();
     if (pid == 0)
-        become(h->command, dir, client_format(c, "%" PRId64, rev), ends[1]);
+        become(h->command, dir, client_format(c, "%" PRId64, rev), ends[1], parent);
     failure = pid < 0 ? client_format(c, "cannot be started: %s", strerror(errno)) : NULL;
     close(ends[1]);
     failure = failure ? failure : await_end(c, h, pid, &o);
