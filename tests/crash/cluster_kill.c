@@ -151,10 +151,10 @@ static void fatal_cb(void *data, int err, const char *why)
     _exit(3);
 }
 
-static struct replica *start(uint32_t id)
+static struct replica *start(uint32_t id, int timeout_ms)
 {
     char dir[300];
-    struct replica_options options = {.dir = dir, .timeout_ms = TIMEOUT_MS, .listen = address[id], .fatal = fatal_cb};
+    struct replica_options options = {.dir = dir, .timeout_ms = timeout_ms, .listen = address[id], .fatal = fatal_cb};
     struct replica *r = NULL;
     struct buf why = {0};
 
@@ -168,7 +168,7 @@ static struct replica *start(uint32_t id)
 static int member_main(uint32_t id)
 {
     struct writer w[WRITERS];
-    struct replica *r = start(id);
+    struct replica *r = start(id, TIMEOUT_MS);
     struct replica_status s;
 
     for (int i = 0; i < WRITERS; i++) {
@@ -303,7 +303,8 @@ static void torment(int rounds)
             if (all || id == victim)
                 launch(id);
     }
-    wait_acks(30);
+    for (uint32_t id = 1; id <= MEMBERS; id++) /* one that is still starting would wait in vain for those that have ended */
+        (void)wait_new_line(id);
     atomic_store(&sh->enough, true);
     for (uint32_t id = 1; id <= MEMBERS; id++) {
         int status;
@@ -352,7 +353,7 @@ static int check_file(uint32_t on, uint32_t member, int id, const char *text)
 
 static void *start_main(void *arg)
 {
-    return start((uint32_t)(uintptr_t)arg);
+    return start((uint32_t)(uintptr_t)arg, PATIENCE_MS);
 }
 
 static int verify(void)

@@ -50,7 +50,7 @@ qfs_member_test(test_segment log_fixture.c)
 qfs_member_test(test_share)
 qfs_member_test(test_lessor)
 qfs_member_test(test_cluster cluster_fixture.c)
-qfs_slow_tests(replica/test_cluster/a_member_from_an_old_copy_stops) # it forks while members run
+qfs_slow_tests(replica/test_cluster/a_member_from_an_old_copy_stops)
 qfs_member_test(test_writes cluster_fixture.c SLOW_BUT large_commands_of_a_follower_arrive)
 qfs_timed_tests(replica/test_writes/a_stopping_leader_hands_over
     replica/test_writes/without_a_leader_requests_fail_at_once)

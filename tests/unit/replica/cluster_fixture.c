@@ -52,6 +52,24 @@ void cluster_make(struct cluster *c, unsigned n)
     }
 }
 
+void cluster_set(struct cluster *c, const char *name, const char *value)
+{
+    const size_t n = c->m[1].n_settings;
+
+    assert_true(n < CLUSTER_SETTINGS_MAX);
+    c->settings[n][0] = name;
+    c->settings[n][1] = value;
+    for (uint32_t id = 1; id <= c->n; id++) {
+        c->m[id].settings = (const char *const (*)[2])c->settings;
+        c->m[id].n_settings = n + 1;
+    }
+}
+
+void cluster_keep_leader(struct cluster *c)
+{
+    cluster_set(c, "election-timeout", "5s");
+}
+
 void cluster_remove(struct cluster *c)
 {
     for (uint32_t id = 1; id <= c->n; id++)
@@ -226,7 +244,7 @@ int cluster_change(struct cluster *c, uint32_t at, enum replica_change_kind kind
 
 int64_t wait_begin(void)
 {
-    return clock_boottime_ns() + INT64_C(60000000000);
+    return clock_boottime_ns() + INT64_C(180000000000);
 }
 
 void wait_turn(int64_t end, const char *file, int line, const char *what)

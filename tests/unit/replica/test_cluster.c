@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "store/base/err.h"
 #include "tests/unit/replica/cluster_fixture.h"
@@ -113,21 +114,25 @@ static void a_leader_alone_steps_down(void **state)
 
 /* ---- Failure ------------------------------------------------------------------------------------------------------------- */
 
-/* In a process of its own, which ends: a member that stops leaves its memory as it is. */
-static int start_old_copy(void *arg)
+/* In a program of its own: a member that stops leaves its memory as it is, and a mere fork would inherit the locks that the others hold. */
+static int start_old_copy(void *turn)
 {
-    struct buf why = {0};
-
-    (void)arg;
-    return member_start(&c.m[3], &why) != 0 && strstr(buf_cstr(&why), "old copy") && c.m[3].fatals == 1 ? 0 : 1;
+    execl("/proc/self/exe", "test_cluster", (char *)turn, c.m[3].dir, c.address[3], (char *)NULL);
+    return 99;
 }
 
-static int start_again(void *arg)
+static bool old_copy_is_refused(const char *turn, const char *dir, const char *address)
 {
+    static struct member m = {.timeout_ms = 20000};
     struct buf why = {0};
+    int err;
 
-    (void)arg;
-    return member_start(&c.m[3], &why) == QE_STALE && strstr(buf_cstr(&why), "old copy") && c.m[3].fatals == 0 ? 0 : 1;
+    snprintf(m.dir, sizeof m.dir, "%s", dir);
+    m.listen = address;
+    err = member_start(&m, &why);
+    if (!strstr(buf_cstr(&why), "old copy"))
+        return false;
+    return strcmp(turn, "first") == 0 ? err != 0 && m.fatals == 1 : err == QE_STALE && m.fatals == 0;
 }
 
 /* An old copy of its directory: the others refuse it, and it does not go on. Nor does it when it is started again and again, until its number
@@ -150,9 +155,9 @@ static void a_member_from_an_old_copy_stops(void **state)
     }
     snprintf(cmd, sizeof cmd, "rm -r '%s' && mv '%s.old' '%s'", c.m[3].dir, c.m[3].dir, c.m[3].dir);
     assert_int_equal(system(cmd), 0);
-    assert_int_equal(member_child(NULL, start_old_copy, NULL), 0);
+    assert_int_equal(member_child(NULL, start_old_copy, (char[]){"first"}), 0);
     for (int i = 0; i < 4; i++)
-        assert_int_equal(member_child(NULL, start_again, NULL), 0);
+        assert_int_equal(member_child(NULL, start_old_copy, (char[]){"again"}), 0);
 }
 
 static void a_port_that_is_taken_is_said(void **state)
@@ -185,6 +190,8 @@ int main(int argc, char **argv)
         TEST(a_port_that_is_taken_is_said),
     };
 
+    if (argc == 4)
+        _exit(!old_copy_is_refused(argv[1], argv[2], argv[3]));
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests_name("cluster", tests, NULL, NULL);

@@ -20,6 +20,7 @@ static int setup(void **state)
 {
     (void)state;
     cluster_make(&c, 3);
+    cluster_keep_leader(&c);
     return 0;
 }
 
@@ -69,6 +70,17 @@ static void fill(uint32_t id, int64_t leave)
     close(fd);
 }
 
+/* A member that gives up its ballast itself gets that room back at a moment that the test cannot know. */
+static void fill_without_ballast(uint32_t id)
+{
+    char path[300];
+
+    fill(id, 36 << 20); /* too much to give it up, and too little to make a new one */
+    snprintf(path, sizeof path, "%s/ballast", c.m[id].dir);
+    assert_int_equal(unlink(path), 0);
+    wait_until((fill(id, 6 << 20), cluster_status(&c, id).free_bytes < 8 << 20));
+}
+
 static void give_back(uint32_t id)
 {
     char path[300];
@@ -88,12 +100,12 @@ static void all_down(void)
         member_down(&c.m[id]);
 }
 
-/* What this process says from now on goes into a file. Returns where it went before. */
-static int say_to(char *path, size_t size)
+/* What this process says from now on goes into a file on that member's disk. Returns where it went before. */
+static int say_to(char *path, size_t size, uint32_t id)
 {
     int fd, before = dup(STDERR_FILENO);
 
-    snprintf(path, size, "%s/said", c.m[1].parent);
+    snprintf(path, size, "%s/said", c.m[id].parent);
     fd = open(path, O_CREAT | O_TRUNC | O_WRONLY | O_APPEND, 0600);
     assert_true(fd >= 0 && dup2(fd, STDERR_FILENO) >= 0);
     close(fd);
@@ -212,7 +224,7 @@ static void the_leaders_full_disk_refuses_what_others_send(void **state)
 static int session_body(void *arg)
 {
     char said[300];
-    uint32_t leader, other;
+    uint32_t leader, other, third;
     int times, saying;
 
     (void)arg;
@@ -220,18 +232,20 @@ static int session_body(void *arg)
     cluster_up(&c);
     leader = cluster_leader(&c);
     other = leader % 3 + 1;
+    third = other % 3 + 1;
+    /* If both others had room for writes, the leader would hand over after three seconds. */
+    wait_until((fill(third, 20 << 20), cluster_status(&c, third).free_bytes < 32 << 20));
     c.m[other].timeout_ms = 3000;
-    for (int i = 0; i < 2; i++) { /* the first time the leader gives up its ballast for it */
-        member_down(&c.m[other]);
-        wait_until((fill(leader, 6 << 20), cluster_status(&c, leader).free_bytes < 8 << 20)); /* its ballast may go even before */
-        saying = say_to(said, sizeof said);
-        member_up(&c.m[other]);
-        wait_until(i == 0 || lines_with(said, "there is no session yet") > 0); /* the start may give up before the answer */
-        assert_true(dup2(saying, STDERR_FILENO) >= 0 && close(saying) == 0);
-    }
+    member_down(&c.m[other]);
+    fill_without_ballast(leader);
+    saying = say_to(said, sizeof said, other);
+    member_up(&c.m[other]);
+    wait_until(lines_with(said, "there is no session yet") > 0); /* the start may give up before the answer */
+    assert_true(dup2(saying, STDERR_FILENO) >= 0 && close(saying) == 0);
     times = lines_with(said, "there is no session yet");
     if (times < 1 || times > 15) /* each second, for 3 seconds and what a busy machine takes besides */
         fail_msg("%d times in 3 seconds", times);
+    assert_int_equal(cluster_leader(&c), leader);
     give_back(leader);
     wait_until(member_put(&c.m[other], "a", "1") == 0);
     all_down();

@@ -173,26 +173,26 @@ static void who_fetches_while_others_write_catches_up(void **state)
     assert_true(cluster_is(&c, 1, 3, NULL, "ok"));
 }
 
+static bool third_has_caught_up(void)
+{
+    struct replica_member *all;
+    bool there;
+    size_t n;
+
+    assert_int_equal(replica_members(c.m[1].r, &all, &n), 0);
+    there = n == 3 && !strcmp(all[2].state, "ok") && all[2].lag == 0;
+    free(all);
+    assert_int_equal(waitpid(child, NULL, WNOHANG), 0);
+    return there;
+}
+
 /* What fails without killing it is tried again by itself. */
 static void a_copy_that_is_no_good_is_fetched_again(void **state)
 {
     (void)state;
     two_run_and_one_is_behind();
     serve(3, "replica.install.verify=error@1,replica.install.piece=error@2");
-    wait_until(cluster_status(&c, cluster_leader(&c)).commit > 0);
-    {
-        struct replica_member *all;
-        bool there = false;
-
-        while (!there) {
-            size_t n;
-
-            wait_until(replica_members(c.m[1].r, &all, &n) == 0);
-            there = n == 3 && !strcmp(all[2].state, "ok") && all[2].lag == 0;
-            free(all);
-            assert_int_equal(waitpid(child, NULL, WNOHANG), 0);
-        }
-    }
+    wait_until(third_has_caught_up());
 }
 
 /* ---- Leaders change during an install ------------------------------------------------------------------------------------ */
@@ -332,7 +332,7 @@ static int waiting_body(void *arg)
 static void who_waits_for_the_database_of_an_earlier_leader_can_lead(void **state)
 {
     (void)state;
-    in_child("replica.install.verify=stall:90000@1", waiting_body);
+    in_child("replica.install.verify=stall:900000@1", waiting_body);
 }
 
 /* Member 3 makes none of the reports that are due each second. */

@@ -172,13 +172,7 @@ static uint64_t when_quiet(void)
 /* With a session-ttl from the beginning: one that is changed counts from the next keepalive on. */
 static void begin_with(const char *session_ttl)
 {
-    static const char *setting[1][2] = {{"session-ttl", NULL}};
-
-    setting[0][1] = session_ttl;
-    for (uint32_t id = 1; id <= 3; id++) {
-        c.m[id].settings = (const char *const (*)[2])setting;
-        c.m[id].n_settings = 1;
-    }
+    cluster_set(&c, "session-ttl", session_ttl);
     begin();
 }
 
@@ -229,7 +223,7 @@ static void a_lease_is_renewed_and_asked_after_on_every_member(void **state)
     }
 }
 
-/* Three times its TTL, without an entry in the log; afterwards it runs out. */
+/* More than twice its TTL, without an entry in the log; afterwards it runs out. */
 static void what_is_kept_lives_on_without_a_log_entry(void **state)
 {
     uint64_t commit, id;
@@ -237,18 +231,19 @@ static void what_is_kept_lives_on_without_a_log_entry(void **state)
     int64_t start;
 
     (void)state;
+    cluster_keep_leader(&c);
     begin();
     at = a_follower();
-    id = grant(at, "kept", 3 * SEC); /* longer than a machine that is busy stands still */
+    id = grant(at, "kept", 5 * SEC); /* longer than a machine that is busy stands still */
     assert_int_equal(replica_lease_keep(c.m[at].r, id, true), 0);
     commit = when_quiet();
     start = now();
-    wait_until(now() > start + 6 * SEC);
+    wait_until(now() > start + 10 * SEC);
     assert_true(exists(at, id));
     assert_int_equal(cluster_status(&c, at).commit, commit);
     assert_int_equal(replica_lease_keep(c.m[at].r, id, false), 0);
     wait_until(!exists(at, id));
-    assert_true(now() > start + 6 * SEC + SEC);
+    assert_true(now() > start + 10 * SEC + SEC);
     assert_int_equal(replica_lease_keep(c.m[at].r, id, false), 0); /* nothing to do */
 }
 
@@ -270,7 +265,7 @@ static void a_new_ttl_counts_from_then_on(void **state)
 static void one_member_is_its_own_lessor(void **state)
 {
     struct member m;
-    struct store_op op = {.kind = STORE_OP_LEASE, .flags = STORE_LEASE_GRANT, .name = {"l", 1}, .rev = SEC};
+    struct store_op op = {.kind = STORE_OP_LEASE, .flags = STORE_LEASE_GRANT, .name = {"l", 1}, .rev = 5 * SEC};
     uint64_t id = 0;
 
     (void)state;
@@ -308,6 +303,7 @@ static void an_end_of_another_term_does_nothing(void **state)
     uint64_t seen;
 
     (void)state;
+    cluster_keep_leader(&c);
     begin();
     op.ino = ttl.ino = grant(1, "l", 60 * SEC);
     op.rev = (int64_t)cluster_status(&c, 1).term - 1;
@@ -338,7 +334,8 @@ static void a_member_that_is_not_heard_loses_its_locks(void **state)
     uint32_t lost, other;
 
     (void)state;
-    begin_with("2s");
+    cluster_keep_leader(&c);
+    begin_with("5s");
     lost = a_follower();
     other = lost % 3 + 1;
     wait_until(replica_session_holds(c.m[lost].r));
@@ -360,7 +357,8 @@ static void what_a_lapsed_session_asks_for_does_not_outlive_it(void **state)
     uint32_t lost, leader;
 
     (void)state;
-    begin_with("2s");
+    cluster_keep_leader(&c);
+    begin_with("5s");
     lost = a_follower();
     leader = cluster_leader(&c);
     wait_until(replica_session_holds(c.m[lost].r));
@@ -378,7 +376,7 @@ static void a_member_that_was_stopped_knows_at_once(void **state)
     int64_t start;
 
     (void)state;
-    begin_with("2s");
+    begin_with("5s");
     lost = a_follower();
     other = cluster_leader(&c);
     wait_until(replica_session_holds(c.m[lost].r));
@@ -386,7 +384,7 @@ static void a_member_that_was_stopped_knows_at_once(void **state)
     start = now();
     switch_on("stopped", lost);
     wait_until(lock(other, "l", 1, false) == 0);
-    assert_true(now() > start + SEC); /* it was heard a while before that, too */
+    assert_true(now() > start + 5 * SEC / 2); /* it was heard a while before that, too */
     assert_false(replica_session_holds(c.m[lost].r));
     switch_off("stopped", lost);
     wait_until(c.m[lost].lapses > 0);
@@ -403,7 +401,7 @@ static void only_who_was_stopped_loses_what_it_held(void **state)
     int64_t start;
 
     (void)state;
-    begin_with("5s");
+    begin_with("15s"); /* the others' sessions outlast split votes */
     first = cluster_leader(&c);
     for (uint32_t at = 1; at <= 3; at++)
         wait_until(replica_session_holds(c.m[at].r));
@@ -411,7 +409,7 @@ static void only_who_was_stopped_loses_what_it_held(void **state)
     assert_int_equal(replica_lease_keep(c.m[a_follower()].r, id, true), 0);
     start = now();
     switch_on("stopped", first);
-    wait_until(now() > start + 8 * SEC);
+    wait_until(now() > start + 18 * SEC);
     switch_off("stopped", first);
     wait_until(c.m[first].lapses == 1);
     for (uint32_t at = 1; at <= 3; at++)
@@ -430,6 +428,7 @@ static void an_idle_cluster_writes_nothing(void **state)
     int64_t start;
 
     (void)state;
+    cluster_keep_leader(&c);
     begin_with("10s");
     grant(1, "long", 3600 * SEC);
     for (uint32_t at = 1; at <= 3; at++)

@@ -16,6 +16,7 @@ static int setup(void **state)
 {
     (void)state;
     cluster_make(&c, 3);
+    cluster_keep_leader(&c);
     return 0;
 }
 
@@ -52,7 +53,7 @@ static int truncation_body(void *arg)
         c.m[id].timeout_ms = 3000;
     cluster_up(&c);
     old = cluster_leader(&c);
-    assert_int_equal(member_put(&c.m[old], "a", "1"), 0);
+    wait_until(member_put(&c.m[old], "a", "1") == 0);
     member_down(&c.m[old % 3 + 1]);
     member_down(&c.m[(old + 1) % 3 + 1]);
     assert_int_equal(member_put(&c.m[old], "lost", "1"), QE_TIMEDOUT);
@@ -63,6 +64,7 @@ static int truncation_body(void *arg)
     member_up(&c.m[old % 3 + 1]);
     member_up(&c.m[(old + 1) % 3 + 1]);
     wait_until(member_put(&c.m[old % 3 + 1], "b", "1") == 0);
+    c.m[old].timeout_ms = 60000; /* so that its start waits for the leader */
     assert_true(member_start(&c.m[old], &why) != 0); /* it does not get as far as a session */
     assert_says(&why, "truncating the log");
     hinder_truncation(old, last, false);

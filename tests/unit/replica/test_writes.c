@@ -22,8 +22,6 @@ static int setup(void **state)
 {
     (void)state;
     cluster_make(&c, 3);
-    for (uint32_t id = 1; id <= 3; id++)
-        c.m[id].timeout_ms = 5000;
     return 0;
 }
 
@@ -107,6 +105,7 @@ struct writer {
     uint32_t member;
     int id;
     int n, wrong;     /* wrong: an answer that should not have come */
+    _Atomic bool has_file;
     uint8_t *answers; /* of n writes; 0: it is there for certain; 1: nobody knows; 2: it is not there */
 };
 
@@ -147,6 +146,8 @@ static void *writer_main(void *arg)
         w->answers[w->n++] = err == 0 ? 0 : err == QE_TIMEDOUT ? 1 : 2;
         if (err)
             usleep(1000);
+        else
+            atomic_store(&w->has_file, true);
     }
     return NULL;
 }
@@ -162,6 +163,8 @@ static void start_writers(void)
         assert_non_null(writers[i].answers);
         assert_int_equal(pthread_create(&writers[i].thread, NULL, writer_main, &writers[i]), 0);
     }
+    for (int i = 0; i < WRITERS; i++)
+        wait_until(atomic_load(&writers[i].has_file));
 }
 
 static void stop_member(uint32_t id)
@@ -306,16 +309,11 @@ static void the_leader_is_stopped_while_all_write(void **state)
 
 static void a_stopping_leader_hands_over(void **state)
 {
-    static const char *const setting[][2] = {{"election-timeout", "5s"}}; /* long, that a busy machine's pauses are none */
     uint32_t leader;
     int64_t start;
 
     (void)state;
-    for (uint32_t id = 1; id <= 3; id++) {
-        c.m[id].settings = setting;
-        c.m[id].n_settings = 1;
-        c.m[id].timeout_ms = 30000;
-    }
+    cluster_keep_leader(&c);
     cluster_up(&c);
     leader = cluster_leader(&c);
     assert_int_equal(member_put(&c.m[leader], "f", "x"), 0);
@@ -404,19 +402,14 @@ static void slow_cb(void *data, const struct store_change *changes, size_t n)
     poll(NULL, 0, 100); /* a machine that takes its time for each transaction */
 }
 
-static uint64_t most_unapplied(uint32_t id, uint64_t until)
+/* Raises *most to the number of entries that it has not applied yet. Returns how far it has come. */
+static uint64_t note_unapplied(uint32_t id, uint64_t *most)
 {
-    uint64_t most = 0, applied = 0;
+    const struct replica_status s = cluster_status(&c, id);
 
-    while (applied < until) {
-        struct replica_status s = cluster_status(&c, id);
-
-        applied = s.applied;
-        if (s.last_index > s.applied && s.last_index - s.applied > most)
-            most = s.last_index - s.applied;
-        poll(NULL, 0, 1);
-    }
-    return most;
+    if (s.last_index > s.applied + *most)
+        *most = s.last_index - s.applied;
+    return s.applied;
 }
 
 /* The leader goes on with the others; who is slow to apply has no more in memory than it may, and gets the rest when it has come so far. */
@@ -425,6 +418,7 @@ static void a_follower_that_is_slow_takes_no_more_than_it_can_hold(void **state)
     struct replica_options slow = {.timeout_ms = 10000, .changed = slow_cb};
     static char content[64 << 10];
     uint32_t at, id;
+    uint64_t most = 0;
     struct replica *started;
     struct buf why = {0};
 
@@ -440,9 +434,12 @@ static void a_follower_that_is_slow_takes_no_more_than_it_can_hold(void **state)
     assert_int_equal(replica_start(&slow, 1000, &started, &why), 0);
     c.m[id].r = started;
     unsetenv("QUORUMFS_TEST_BEHIND_BYTES");
-    for (int i = 0; i < 100; i++)
+    for (int i = 0; i < 100; i++) {
         assert_int_equal(member_put(&c.m[at], "big", content), 0);
-    assert_in_range(most_unapplied(id, cluster_status(&c, at).applied), 1, 40); /* 0.5 MiB, and a message of 1 MiB */
+        note_unapplied(id, &most);
+    }
+    wait_until(note_unapplied(id, &most) >= cluster_status(&c, at).applied);
+    assert_in_range(most, 1, 40); /* 0.5 MiB, and a message of 1 MiB */
     assert_int_equal(member_put(&c.m[id], "small", "1"), 0);
     assert_reads(at, "small", "1");
     buf_fini(&why);
