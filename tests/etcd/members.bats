@@ -39,7 +39,8 @@ moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '
     n=$(others "$(leader)" | head -1)
     local -n url=E$n
     allow_log '2 voters tolerate no more failures'
-    within 60 "$QUORUMFS" control --mount "$M1" "members/$n/role" standby
+    # A new leader refuses that until both others have answered it.
+    wait_until 30 within 60 "$QUORUMFS" control --mount "$M1" "members/$n/role" standby
     ETCD=$url becomes "the probe" "this machine does not vote" get /readyz/voter
     ETCD=$url becomes "the plain probe" ok get /readyz
     within 60 "$QUORUMFS" control --mount "$M1" "members/$n/role" voter
@@ -55,11 +56,17 @@ moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '
     on 1 daemon_gone 0
 }
 
-# bats test_tags=slow
-@test "a member without a majority lives, is not healthy, and has no leader for who asks" {
+# The case has to end that member, since the requests of the next one need a longer timeout.
+only_first_restarts() {
     all_killed
     on 1 daemon_launch --timeout 100ms
+    on 1 member_ready
     wait_until 30 get /livez
+}
+
+# bats test_tags=slow
+@test "a member without a majority lives, is not healthy, and has no leader for who asks" {
+    only_first_restarts
     has "$(get /health -w ' %{http_code}')" '"reason":"RAFT NO LEADER"} 503'
     for page in livez livez/serializable_read readyz/serializable_read readyz/data_corruption \
         'readyz?verbose&exclude=linearizable_read' 'health?serializable=true'; do
@@ -70,16 +77,16 @@ moves_to() { [[ $(post maintenance/transfer-leadership "{\"targetID\":$1}") == '
     done
     same "a leader" "$(series etcd_server_has_leader)" 0
     rude leaderless
+    member_kill 1
 }
 
 # bats test_tags=slow
 @test "a member that has restarted still names the URL of one that is down" {
     becomes "the URLs" "1=http://$E1 2=http://$E2 3=http://$E3 " client_urls
     wait_until 30 grep -q "^3 " "$QFS_ROOT/d1/urls"
-    all_killed
-    on 1 daemon_launch --timeout 100ms
-    wait_until 30 get /livez
+    only_first_restarts
     has "$(post cluster/member/list '')" "\"clientURLs\":[\"http://$E3\"]"
+    member_kill 1
 }
 
 # bats test_tags=slow

@@ -104,18 +104,19 @@ secure_old() {
     has "$(ctl --user root:top watch /app/late --rev "${revision##* }" 2>&1 || true)" compacted
 }
 
-has_less_than() { (($(old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1/') < $2)); }
+old_time_of() { old lease timetolive "$1" | sed 's/.*remaining(\(.*\)s)/\1/'; }
+has_less_than() { (($(old_time_of "$1") < $2)); }
 
 # bats test_tags=slow
 @test "a lease does not end during the move, and then has the time that it had left" {
     local long short ttl left
     old_start http
-    long=$(grant 600) short=$(grant 2)
+    long=$(grant 600) short=$(grant 8)
     old put /short v --lease "$short"
     etcdctl --endpoints "$OLD" lease keep-alive "$short" >/dev/null 3>&- &
     local keeper=$!
     follow "$OLD" "$NEW"
-    wait_until 20 has_less_than "$long" 594
+    wait_until 20 has_less_than "$long" $(($(old_time_of "$long") - 10))
     same "the key of a lease that is renewed" "$(ctl get /short --print-value-only)" v
     follow_end
     kill "$keeper"

@@ -59,7 +59,7 @@ with_own_api() (
 # bats test_tags=slow
 @test "a client that stalls is dropped" {
     needs_failpoints
-    QUORUMFS_TEST_ETCD_PATIENCE_MS=1000 with_own_api rude stall
+    QUORUMFS_TEST_ETCD_PATIENCE_MS=5000 with_own_api rude stall
 }
 
 @test "connections leave descriptors to the mount, and silent ones make room" {

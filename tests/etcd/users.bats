@@ -7,14 +7,14 @@ load ../lib/harness
 load ../lib/cluster
 load ../lib/api
 
-# revoke [FILE...]: $PKI/crl lists these certificates, and no others.
+# revoke [FILE...]: $CRL, by default $PKI/crl, lists these certificates, and no others.
 revoke() {
     local name ca=(openssl ca -config "$PKI/ca.conf" -cert "$PKI/ca.pem" -keyfile "$PKI/ca.key" -md sha256)
     printf '[ca]\ndefault_ca = own\n[own]\ndatabase = %s\n' "$PKI/index" >"$PKI/ca.conf"
     : >"$PKI/index"
     for name; do "${ca[@]}" -revoke "$PKI/$name.pem" 2>/dev/null; done
     "${ca[@]}" -gencrl -crldays 1 2>/dev/null | openssl crl -outform "${FORM:-PEM}" >"$PKI/crl.new"
-    mv "$PKI/crl.new" "$PKI/crl"
+    mv "$PKI/crl.new" "${CRL:-$PKI/crl}"
 }
 
 setup_file() {
@@ -183,8 +183,8 @@ gets_in() { [[ $(showing "$1") != *"curl: "* ]] && echo yes || echo no; }
     same "the new one" "$(gets_in ann2)" yes
     FORM=DER revoke ann2
     becomes "with a list in DER" no gets_in ann2
-    cp "$PKI/crl" "$S/der" && revoke ann
-    { cat "$S/der" && echo a comment && sed 's/^/  /; s/$/\r/' "$PKI/crl"; } >"$S/both"
+    cp "$PKI/crl" "$S/der" && CRL=$S/second revoke ann
+    { cat "$S/der" && echo a comment && sed 's/^/  /; s/$/\r/' "$S/second"; } >"$S/both"
     mv "$S/both" "$PKI/crl"
     becomes "with an indented list behind another" no gets_in ann
     same "the one of the first list" "$(gets_in ann2)" no

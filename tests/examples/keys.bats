@@ -72,6 +72,9 @@ keys() { ctl get --prefix '' --keys-only | grep . | paste -sd' '; }
     has "$output" "also written under its old name '$MNT/foo': foo"
     same contents "$(cat foo @/foo a/.env a/%%.env both @/both .etcd-users)" \
         foofoo/a/.env/a/.env/bothbothold
+    # The API server warns of that file whenever it gets to read it. After this call it has seen it go.
+    rm .etcd-users
+    ctl get foo
 }
 
 @test "--delete goes by keys, and leaves files that have none" {

@@ -7,7 +7,7 @@ load ../lib/manual
 
 @test "the tour of .quorum prints what it shows" {
     three_members
-    types tour.md
+    types 'host2# quorumfs status --wait' tour.md # host2 may be the last to hear of the third voter
 }
 
 @test "the commands in .quorum/README can be typed in their order, twice" {

@@ -46,6 +46,20 @@ write_stand_ins() {
 home=$HOME/../${2%:}
 cp -p "$1" "$home" && chown --reference "$home" "$home/$1"
 END
+    # The real fuser, with a /proc that has only this machine's processes. It looks at each open file,
+    # so it would send requests to the mounts of other tests, and wait for those that hang.
+    mkdir "$QFS_ROOT/proc"
+    cat >"$QFS_ROOT/path/fuser" <<'END'
+#!/usr/bin/env -S unshare --mount bash -e
+all=$QFS_ROOT/proc
+mount --rbind /proc "$all"
+mount -t tmpfs none /proc
+ln -s "$all"/[a-z]* /proc
+for process in "$all"/[0-9]*; do
+    [[ ! $process/ns/net -ef $all/self/ns/net ]] || ln -s "$process" /proc
+done
+PATH=/usr/bin:/bin exec fuser "$@"
+END
     # It runs what the units quorumfs@NAME and quorumfs-join@NAME say.
     cat >"$QFS_ROOT/path/systemctl" <<'END'
 #!/bin/bash

@@ -154,7 +154,7 @@ change_some() {
     keeper=$(wait_until 30 pgrep -P "$job" >/dev/null && pgrep -P "$job")
     id=$(wait_until 60 member_of "$keeper" >/dev/null && member_of "$keeper")
     before=$(getfattr --only-values -n user.quorum.mod_revision "$M1/$T/up")
-    echo $((id % 3 + 1)) >"$M1/.quorum/leader" # a new leader would restart the TTL
+    hand_over $((id % 3 + 1)) # a new leader would restart the TTL
     kill -STOP "$(cat "$QFS_ROOT/m$id.pid")"
     # A lease that begins now ends after the announced one would have.
     mkdir "$QFS_ROOT/m$((id % 3 + 1))/.quorum/leases/$T"

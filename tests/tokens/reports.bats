@@ -108,6 +108,8 @@ expire() { date -ud "$2" +'until %FT%TZ' >>"$M1/.quorum-parts/$1"; }
     follower b
     rollout_says '2 run it'
     kill -STOP "$(<"$QFS_ROOT/d1/lock")"
+    # A follower that gets the signal just before it begins to wait notices it only with the answer.
+    for job in "${jobs[@]}"; do wait_until 60 grep '^State:.S' "/proc/$job/status"; done
     kill "${jobs[@]}"
     wait "${jobs[@]}" || true
     kill -CONT "$(<"$QFS_ROOT/d1/lock")"

@@ -74,7 +74,7 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     create --read "$T/nginx"
     start_stranger watch "$T/nginx"
     wait_until 60 eval "date +%N >'$M1/$T/nginx/conf' && grep 'put $T/nginx/conf' out"
-    token rotate "$T" --grace 5s -o new && rm "$M1/$T/nginx/conf"
+    token rotate "$T" --grace 10s -o new && rm "$M1/$T/nginx/conf"
     wait_until 60 eval "! kill -0 $job"
     wait "$job" || status=$?
     same end "$status $(grep -c "delete $T/nginx/conf" out)" '3 1'

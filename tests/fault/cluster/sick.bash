@@ -54,7 +54,7 @@ machines_kill() {
 
 # recovers N: all become healthy, while N is restarted as by systemd: not after status 3.
 recovers() {
-    local restarts=0 end=$((SECONDS + 60))
+    local restarts=0 end=$((SECONDS + 60 * STRETCH))
     until all_are_healthy 2>/dev/null; do
         ((SECONDS < end)) || fail "the cluster did not become healthy" || return 1
         if has_exited "$1"; then
