@@ -87,7 +87,7 @@ members_start() {
     return $rc
 }
 
-member_ready_or_dead() { { mounted && timeout 5 stat "$MNT/.quorum/status"; } || [ -e "$MNT.exit" ]; } # that needs no quorum
+member_ready_or_dead() { { mounted && timeout 5 stat "$MNT/.quorum/status"; } || [ -s "$MNT.exit" ]; } # that needs no quorum
 
 member_ready() {
     wait_until 30 member_ready_or_dead || { daemon_threads >&2; return 1; }
@@ -99,8 +99,20 @@ member_runs() { on "$1" daemon_alive && ! on "$1" test -e "$QFS_ROOT/m$1.exit"; 
 member_kill() { on "$1" daemon_kill; }             # kill -9
 member_stop() { on "$1" daemon_stop; }             # umount
 member_end() { on "$1" daemon_end; }               # SIGTERM, as a service manager ends it while programs use the mount
-member_pause() { kill -STOP "$(on "$1" daemon_pid)"; }
 member_resume() { kill -CONT "$(on "$1" daemon_pid)"; }
+
+# member_pause N: one thread takes the signal, and the others go on until that one gets a processor.
+member_pause() {
+    local pid
+    pid=$(on "$1" daemon_pid) && kill -STOP "$pid" && wait_until 30 threads_are_stopped "$pid"
+}
+
+# A thread in the state D may wait for a stopped one. It stops when its system call returns.
+threads_are_stopped() {
+    local states
+    states=$(grep -hs '^State:' "/proc/$1"/task/*/status) || true
+    [[ $states == *'(stopped)'* && $states != *'(running)'* && $states != *'(sleeping)'* ]]
+}
 
 # member_take_out N: by the cluster; its process ends, and leaves a dead mount.
 member_take_out() {
@@ -132,8 +144,8 @@ leader() {
     tr ' ' '\n' <<<"$votes" | grep -E '^[1-9]' | sort | uniq -c | awk -v n="$CLUSTER_SIZE" '$1 > n / 2 {print $2; found = 1} END {exit !found}'
 }
 
-has_leader() { leader "$@" >/dev/null; }
-wait_leader() { wait_until 30 has_leader "$@" && leader "$@"; }
+note_leader() { noted=$(leader "$@"); } # a second look may fall into an election
+wait_leader() { local noted; wait_until 30 note_leader "$@" && echo "$noted"; }
 is_followed_by_all() { [[ $(for id in $(members); do said_by "$id" leader; done | sort | uniq -c) =~ ^\ *$CLUSTER_SIZE\ [1-9] ]]; }
 wait_all_follow() { wait_until 30 is_followed_by_all; } # as has to be when every member runs and nothing is in its way
 is_led_by_another() { local l; l=$(leader $(others "$1")) && [ "$l" != "$1" ]; }
