@@ -68,10 +68,10 @@ unhealthy() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
 
 # bats test_tags=slow
 @test "a command with a token needs a certificate too, and checks the member's" {
-    local get=("$QUORUMFS" get "$T-f" --token-file "$S/token")
+    local get=("$QUORUMFS" get "$T-f" --token-file "$QFS_ROOT/token")
     allow_log "the token .* is refused"
     write_on 1 "$T-f" hello
-    "$QUORUMFS" token create "$T" --read "$T-f" -o "$S/token" --mount "$M1"
+    "$QUORUMFS" token create "$T" --read "$T-f" -o "$QFS_ROOT/token" --mount "$M1"
     run within 60 "${get[@]}"
     same 'without a certificate' "$status" 6
     certificate laptop IP:127.0.0.1
