@@ -9,11 +9,13 @@ setup_file() {
     export CLUSTER_SIZE=3
     root_file && allow_coming_and_going && allow_full_disks || return
     allow_log '2 voters|fetching the database|copy of the database|the copy does not fit|removed to free disk space'
+    # All parts of a commit of 60M have to be stored within one timeout.
+    is_timed || local -x QUORUMFS_TIMEOUT=5m
     small_disk 1 600m && small_disk 2 600m && small_disk 3 600m && cluster_init && members_start &&
         wait_all_serve
 }
 teardown_file() { disks_cluster_end; }
-setup() { enter_cluster_test && mkdir "$M1/$T"; }
+setup() { enter_cluster_test && wait_until 60 all_have_room && mkdir "$M1/$T"; }
 teardown() {
     make_room 1 && make_room 2 && make_room 3
     within 120 rm -rf "$M1/$T"
@@ -24,6 +26,9 @@ df_of() { echo $(($(stat -f -c '%a * %S' "$QFS_ROOT/m$1") >> 20)); }
 df_is_below() { (($(df_of "$1") < $2)); }
 may_fail_becomes() { wait_until 120 test_may_fail "$1"; }
 test_may_fail() { [ "$(said_by 1 may_fail)" = "$1" ]; }
+
+# The members learn only a little later that the last teardown has made room.
+all_have_room() { ! df_is_below 1 60 && ! df_is_below 2 60 && ! df_is_below 3 60 && test_may_fail 1; }
 
 # in_one_transaction N: makes so many files of 1M, of which nothing but the size is sent.
 in_one_transaction() {
@@ -128,5 +133,6 @@ in_one_transaction() {
     for id in 1 2 3; do fill_disk $id 0; done
     members_start
     wait_until 60 rm "$M1/$T/1"
+    wait_until 60 rm "$M2/$T/2" # each member gets its session in its own time
     rm "$M2/$T"/*
 }

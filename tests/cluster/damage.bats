@@ -17,7 +17,7 @@ teardown() { leave_cluster_test; }
 hash_of() { cat "$QFS_ROOT/m$1/.quorum/hash"; }
 is_mended() { [ "$(cat "$QFS_ROOT/m$1/.quorum/health")" = ok ] && [ "$(hash_of "$1")" = "$(hash_of "$2")" ]; }
 installs_of() { grep -c 'is installed' "$QFS_ROOT/m$1.log" || true; }
-has_installed() { (($(installs_of "$1") > 0)); }
+has_installed() { (($(installs_of "$1") > ${2:-0})); } # has_installed N [MORE_THAN]
 
 @test "a name that the disk has changed is not served, and the scrub has the database replaced" {
     write_on 1 "$T-private-name" secret
@@ -47,7 +47,8 @@ has_installed() { (($(installs_of "$1") > 0)); }
     member_resume 2
     wait_until 60 is_mended 3 1
     wait_until 30 write_on 3 "$T.later" works
-    file_is 3 "$T" kept
+    wait_until 30 cp "$M3/$T" "$QFS_ROOT/read" # its timeout is still short
+    holds "$QFS_ROOT/read" 'kept\n'
     caught_up r1
     member_stop 3
 }
@@ -72,19 +73,20 @@ has_installed() { (($(installs_of "$1") > 0)); }
 
 # bats test_tags=slow
 @test "two damaged members are mended by the third, whatever has become of their files" {
-    local damage id
+    local damage id installs=()
     for damage in 'rm "$0"' 'truncate -s 9000 "$0"' 'echo x >"${0%/*}/CURRENT"' 'rm "${0%/*}/CURRENT"' \
         'dd if=/dev/zero of="$0" bs=4096 seek=2 count=3 conv=notrunc status=none'; do
         wait_until 30 write_on 1 "$T" "$damage"
         member_kill 2
         member_kill 3
         for id in 2 3; do
+            installs[id]=$(installs_of $id)
             rm -f "$(database_of $id)-wal"
             sh -c "$damage" "$(database_of $id)"
         done
         members_start 2 3
         for id in 2 3; do
-            wait_until 90 has_installed $id
+            wait_until 90 has_installed $id "${installs[id]}"
             wait_until 90 is_mended $id 1
             file_is $id "$T" "$damage"
         done

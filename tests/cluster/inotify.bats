@@ -35,7 +35,8 @@ recorded() {
 metric_on() { sed -n "s/^quorumfs_$2 //p" "$QFS_ROOT/m$1/.quorum/metrics"; }
 # quiet N: member N has nothing to tell, and has everything that the others have.
 quiet() {
-    local id rev=$(said_by "$1" revision)
+    local id rev
+    rev=$(on "$1" rev) # status shows a revision before its changes are queued
     for id in $(members); do [ "$(said_by "$id" revision)" = "$rev" ] || return 1; done
     [ "$(metric_on "$1" replay_waiting)" = 0 ]
 }

@@ -46,6 +46,7 @@ is_like_member() { [ "$(cat "$QFS_ROOT/m$1/.quorum/hash")" = "$(cat "$QFS_ROOT/m
     members_start "$A"
     wait_until 30 file_is "$R" f one
     becomes "health" ok health_of "$R"
+    allow_log 'commit of .* failed: timed out' # its timeout is still short
     wait_until 30 write_on "$R" f two
     file_is "$A" f two
 }
@@ -171,5 +172,5 @@ replace_member() {
     for name in rchild "$INVITER"; do becomes "health of $name" ok health_of "$name"; done
     readers_start "$R"
     wait_until 30 file_is "$R" f two
-    grep -q 'is installed' "$QFS_ROOT/m$R.log"
+    wait_until 30 grep -q 'is installed' "$QFS_ROOT/m$R.log"
 }

@@ -228,14 +228,16 @@ is_undone() {
 
 # bats test_tags=slow
 @test "--undo waits for a member that is away, unless a signal ends that" {
-    follow 2 --check "! grep typo conf || ! kill -9 \$(cat $M1.pid)"
+    # The member dies during the wait. Member 2 can have the change before the commit has returned.
+    follow 2 --check "! grep typo conf ||
+        { until grep ^revision $S/said; do sleep 0.05; done; ! kill -9 \$(cat $M1.pid); }"
     becomes followers '1 0 0 0 0' counts
-    publish_typo --timeout 3s
+    publish_typo --timeout 8s
     meets_outage
     restart_killed
     is_undone
     becomes followers '1 0 0 0 0' counts
-    publish_typo --timeout 3s
+    publish_typo --timeout 8s
     meets_outage
     kill "$publisher" "$job"
     wait_until 10 grep 'is not undone: .* the member has ended' "$S/said"
