@@ -191,7 +191,7 @@ open_files_go_on() {
 # bats test_tags=slow
 @test "the old mount ends after linger, also where Linux cannot mount beneath it" {
     needs_failpoints
-    begin_lingering 5s
+    begin_lingering 15s # it has to outlast the next start and one read
     actor_start A
     A open 3 "$RM/f" r
     leave_old_cluster

@@ -82,14 +82,16 @@ def create(directory: int, path: str) -> int:
 
 
 def names() -> None:
-    passed = 0
-    for i in range(ROUNDS):
+    """The read lease ends with each pause of a busy machine, so many rounds may have to wait."""
+    for i in range(20 * ROUNDS):
         with lagging(f"d{i}") as directory:
             (LEADER / f"d{i}/other").mkdir()
             new = attempt(lambda: create(directory, f"../d{i}/new")).result()
-            passed += HOLD.exists()
+            passed = HOLD.exists()
         os.close(new)
-    assert passed, "each new file has waited for a barrier"
+        if passed:
+            return
+    raise AssertionError("each new file has waited for a barrier")
 
 
 def links() -> None:

@@ -26,7 +26,7 @@ anew() {
 }
 
 python() { PYTHONPATH=$BATS_TEST_DIRNAME within 60 python3 -B "$@"; }
-old_answers() { python -m warm "$M1" "$R" "$T$1" --reader || echo failed; }
+old_answers() { python -m warm "$M1" "$R" "$T$1" --reader "${@:2}" || echo failed; }
 warm() { python -c "from warm import *; warm_up(Path('$R'), Path('$R/$1'))"; }
 size_is() { same size "$(stat -c %s "$R/$1")" "$2"; }
 has_heard() { (($(said_by r1 commit) >= $(said_by 1 commit))); }
@@ -151,7 +151,8 @@ too_large_to_look_into() {
     anew fs.keep.drop=error
     same "without drops" "$(old_answers d)" "chmod rewrite"
     anew fs.keep.fence=error,replayer.call=stall:300
-    [[ $(old_answers e) == *remove* ]] || fail "no old name without fences"
+    # In one round, the test itself may stand still for longer than the replayer.
+    [[ $(old_answers e --rounds 3) == *remove* ]] || fail "no old name without fences"
 }
 
 # bats test_tags=timed

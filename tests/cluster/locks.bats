@@ -265,6 +265,7 @@ hands_over() {
     member_resume "$2"
     wait_leader >/dev/null
     actor_end B # A has lost it
+    long_sessions # this is the first of the slow tests, and no other one loses a lock
 }
 
 # bats test_tags=slow

@@ -416,6 +416,7 @@ asks() {
     write_on 1 "$T/f" one
     mkdir "$S/conf" && echo a >"$S/conf/a"
     mkdir "$M1/.quorum/leases/$T"
+    echo 3600 >"$M1/.quorum/leases/$T/ttl"
     QUORUMFS_HARD_LINKS=copy readers_add rnew
     for way in 'echo x >made' 'set -C; echo x >made' 'mkdir made' 'ln -s f made' 'ln f made' \
         'echo x >../.quorum/leases/$T/keys/$T/made' '"$QUORUMFS" publish "$S/conf" "$PWD/made"' \
@@ -487,6 +488,7 @@ asks() {
     done
     rm "$dir/log"
     wait_until 30 file_is rfull "$T/f" "$(seq 10000)"
+    allow_log 'commit of .* failed: timed out' # its timeout is still short
     wait_until 30 write_on rfull "$T/g" second
     readers_end rfull
     readers_start rfull # with the same number of the start

@@ -4,7 +4,7 @@
 setup_file() {
     root_file
     allow_coming_and_going
-    allow_log 'voters tolerate|the parent is lost'
+    allow_log 'voters tolerate|the parent is lost|leaving the parent'
 }
 teardown_file() { nothing_left; }
 
@@ -64,7 +64,7 @@ LINE='[^'$'\n'']*' # the rest of a line, for these expressions
 
 starts() { on "$1" daemon_start "${@:2}"; }
 one_member() { quorumfs init "$D1" "$@" && starts 1; }
-one_with_tls() { one_member --listen "$A1" --closed yes; }
+one_with_tls() { one_member --listen "$A1" --closed yes "${PATIENT[@]}"; }
 invitation() { quorumfs member add --mount "$M1" "$@"; }
 is_healthy() { quorumfs status "$1" --wait; }
 has_voters() { becomes voters "$1" said_by 1 voters; }

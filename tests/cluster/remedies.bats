@@ -123,7 +123,7 @@ load remedies
 # ---- Members ----
 
 @test "no join token without an address or without TLS: listen, and the printed config set" {
-    one_member
+    one_member "${PATIENT[@]}"
     says 1 'start one with the setting listen' invitation
     member_stop 1
     starts 1 --listen "$A1"
@@ -484,7 +484,7 @@ tokens() { quorumfs token "$@" --mount "$M1"; }
 }
 
 @test "a token's file that others may write: chmod go-w" {
-    allow_log 'chmod go-w fixes that'
+    allow_log 'chmod go-w fixes that|the token "t" is refused' # until the member has read the file again
     one_with_tls
     published
     tokens create t --read conf -o token

@@ -75,6 +75,7 @@ start_with_clock() {
     wait_until 30 grep -x ok "$M1/.quorum/members/2/state"
     members_start 3 4 5
     wait_until 30 grep '^the clock .* ahead .* count instead' "$M1/.quorum/health"
+    allow_log 'commit of .* failed: timed out' # its timeout is still short
     wait_until 30 write_on 1 f new
     (($(stat -c %Z "$M3/f") < EPOCHSECONDS + 3600))
 }

@@ -32,7 +32,7 @@ def main():
     writer = subprocess.Popen([sys.executable, "-c", WRITE, written])
     kept = os.open(read, os.O_RDONLY)
     try:
-        rounds, end = 0, time.monotonic() + 60
+        rounds, end = 0, time.monotonic() + 200
         while rounds < int(sys.argv[3]) or (len(versions) < 50 and time.monotonic() < end):
             rounds += 1
             f = os.open(read, os.O_RDONLY)

@@ -46,7 +46,8 @@ follows() {
 # becomes a reader. The options are for host1.
 whole_cluster() {
     local id token
-    first_member "$@"
+    # A pause of the leader must not cause an election. The last member to stop waits twice as long.
+    first_member --election-timeout 3s "$@"
     token=$(on 1 invite MNT --uses 2)
     for id in 2 3; do
         on "$id" init DIR --join "$token"
