@@ -1,19 +1,17 @@
 # Programs that execute others while they have files open. The kernel closes such files within execve(2), and lets nobody look at the process
 # until that close is answered: so the mount must answer without a look at it.
 load ../lib/harness
-setup_file() { mount_file; }
+setup_file() { mount_file --timeout 10m; } # so that no timeout ends a close that hangs
 teardown_file() { unmount_file; }
 setup() { enter_test; }
 teardown() { leave_test; }
 
 # ---- Helpers --------------------------------------------------------------------------------------------------------------------
 
-SOON=20 # seconds: it takes milliseconds, or for ever
-
 # ends COMMAND...: it does, and afterwards the mount answers.
 ends() {
-    timeout -k 1 $((SOON * QFS_TIME_SCALE)) "$@" || { fail "exit status $?: $*"; return 1; }
-    timeout -k 1 $((SOON * QFS_TIME_SCALE)) cat "$MNT/.quorum/revision" >/dev/null || fail "the mount hangs after: $*"
+    within 30 "$@" || { fail "exit status $?: $*"; return 1; }
+    within 30 cat "$MNT/.quorum/revision" >/dev/null || fail "the mount hangs after: $*"
 }
 
 # ---- The file is closed by the program that opened it ------------------------------------------------------------------------------
@@ -134,7 +132,7 @@ assert subprocess.run([\"setsid\", \"-w\", \"cat\", \"f\"], capture_output=True)
     needs_failpoints
     local stuck
     daemon_stop
-    QUORUMFS_FAILPOINTS="fs.look=hold:$S/hold@1" daemon_start --timeout 60s
+    QUORUMFS_FAILPOINTS="fs.look=hold:$S/hold@1" daemon_start --timeout 10m
     mkdir -p "$T"
     cd "$T"
     touch "$S/hold"

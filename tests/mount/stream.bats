@@ -632,7 +632,7 @@ P
     cd "$T"
     from=$(rev)
     python3 -c 'for i in range(400): open("file-%d-of-many-with-a-name-that-is-long-enough" % i, "w").close()'
-    setpriv --reuid=65534 --clear-groups timeout $((60 * QFS_TIME_SCALE)) python3 - "$MNT/.quorum/since/$from/.events" <<'P'
+    setpriv --reuid=65534 --clear-groups timeout $((60 * STRETCH)) python3 - "$MNT/.quorum/since/$from/.events" <<'P'
 import errno, os, select, sys
 def streams(n):
     fds = [os.open(sys.argv[1], os.O_RDONLY | os.O_NONBLOCK) for i in range(n)]

@@ -1,7 +1,7 @@
 # Archives: .quorum/tar/REV/PATH.tar, and tree.tar of a transaction.
 load ../lib/harness
 # Commits of many megabytes take long on a busy machine.
-setup_file() { mount_file --timeout "$((30 * QFS_TIME_SCALE))s"; }
+setup_file() { mount_file --timeout "$((30 * STRETCH))s"; }
 teardown_file() { unmount_file; }
 setup() {
     enter_test

@@ -5,7 +5,7 @@ setup_file() {
     root_file || return 1
     # One case makes a path that is too long for inotify. The warning can come during the next one.
     allow_log 'replay: watchers were not told of a change .*: File name too long'
-    export QUORUMFS_TIMEOUT=$((30 * QFS_TIME_SCALE))s
+    export QUORUMFS_TIMEOUT=$((30 * STRETCH))s
     daemon_start
 }
 teardown_file() { unmount_file; }
@@ -807,7 +807,7 @@ open("left", "w").close()')
 # bats test_tags=slow
 @test "what all transactions of a user keep in memory is bounded" {
     mkdir -m 777 d
-    as_nobody timeout $((60 * QFS_TIME_SCALE)) python3 - "$Q/txn" "$t" <<'P'
+    as_nobody timeout $((60 * STRETCH)) python3 - "$Q/txn" "$t" <<'P'
 import errno, os, sys
 txn, t = sys.argv[1:]
 n = 0
