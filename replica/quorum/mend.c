@@ -1,6 +1,7 @@
 #include "replica/quorum/mend.h"
 
 #include "replica/member.h"
+#include "store/base/failpoint.h"
 #include "store/base/log.h"
 #include "store/base/units.h"
 
@@ -60,7 +61,8 @@ static bool hand_over(struct replica *r, int64_t now_ns)
         room_wants_other_leader(r, now_ns) || now_ns - r->mend.room_ns >= NO_ROOM_NS;
     uint32_t to;
 
-    if (raft_state(&r->raft) != RAFT_LEADER || (!is_stuck && !lacks_room))
+    if (raft_state(&r->raft) != RAFT_LEADER || (!is_stuck && !lacks_room) ||
+        FAILPOINT("replica.mend.stays"))
         return false;
     to = better_leader(r, !is_stuck);
     if (to && !guard_transferring(&r->guard) && guard_settled(&r->guard) && transfer_try(r, to))

@@ -89,9 +89,10 @@ static void give_back(uint32_t id)
     unlink(path);
 }
 
+/* A leader without room hands over within seconds, which fault/cluster/space.bats shows. These tests are about the time before that. */
 static void in_child(int (*body)(void *arg))
 {
-    assert_int_equal(member_child(NULL, body, NULL), 0);
+    assert_int_equal(member_child("replica.mend.stays=error", body, NULL), 0);
 }
 
 static void all_down(void)
@@ -224,7 +225,7 @@ static void the_leaders_full_disk_refuses_what_others_send(void **state)
 static int session_body(void *arg)
 {
     char said[300];
-    uint32_t leader, other, third;
+    uint32_t leader, other;
     int times, saying;
 
     (void)arg;
@@ -232,9 +233,6 @@ static int session_body(void *arg)
     cluster_up(&c);
     leader = cluster_leader(&c);
     other = leader % 3 + 1;
-    third = other % 3 + 1;
-    /* If both others had room for writes, the leader would hand over after three seconds. */
-    wait_until((fill(third, 20 << 20), cluster_status(&c, third).free_bytes < 32 << 20));
     c.m[other].timeout_ms = 3000;
     member_down(&c.m[other]);
     fill_without_ballast(leader);
