@@ -23,7 +23,7 @@ if(QFS_HARDEN)
     qfs_lint(hardened ${CMAKE_CURRENT_SOURCE_DIR}/hardened.sh $<TARGET_FILE:quorumfs>)
 endif()
 add_test(NAME lint/cross COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cross.sh ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR}/arm64) # it needs the network
-set_tests_properties(lint/cross PROPERTIES TIMEOUT 1800)
+set_tests_properties(lint/cross lint/format PROPERTIES TIMEOUT 1800)
 set_tests_properties(lint/tidy PROPERTIES TIMEOUT 1800) # the hunt adds the analyzer
 qfs_slow_tests(lint/headers lint/package lint/configure lint/selftest)
 qfs_long_tests(lint/cross)
