@@ -158,7 +158,9 @@ has_installed() { (($(installs_of "$1") > ${2:-0})); } # has_installed N [MORE_T
     readers_end # one that has got the lost write stops by itself: see fleet.bats
     hand_over 1
     member_stop 3
-    member_pause 2 && cp -a "$QFS_ROOT/d2" "$QFS_ROOT/before" && member_resume 2
+    member_pause 2
+    cp -a "$QFS_ROOT/d2" "$QFS_ROOT/before"
+    member_resume 2
     wait_until 30 write_on 1 "$T" acknowledged # a long pause has cost the majority
     member_kill 2
     member_kill 1

@@ -167,7 +167,8 @@ mounts_there() {
     member_stop 3
     truncate -s 5 "$D3/raft/starts"
     QUORUMFS_FAILPOINTS=replica.successor.move=crash says 137 '' quorumfs mount "$D3" "$M3" -f
-    member_pause 1 && member_pause 2 # so that the new member starts, but does not get its vote
+    member_pause 1 # so that the new member starts, but does not get its vote
+    member_pause 2
     on 3 daemon_launch
     wait_until 30 test -s "$D3/members"
     force_unmount "$M3" && on 3 daemon_gone 137
