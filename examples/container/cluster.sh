@@ -592,14 +592,23 @@ do_run() {
 
 # ---- Status ----
 
-of_statefulset() { kubectl get statefulset -n "$voters" "$release" -o "jsonpath={$1}"; }
+of_statefulset() { kubectl get statefulset -n "$voters" "$release" -o "jsonpath=$1"; }
+
+# is_forbidden VERB RESOURCE, after that call has failed. Who lacks the right still gets the rest of the status.
+is_forbidden() {
+    [[ $(kubectl auth can-i "$1" "$2" -n "$voters" || true) = no* ]] || return
+    echo "warning: you may not $1 $2 in the namespace $voters, so they were not checked" >&2
+}
 
 # Fails while a pod has older values than the StatefulSet. Deleting one that is not ready costs no vote.
 check_pods() {
-    local template pods unready
-    template=$(of_statefulset .status.updateRevision) || return
+    local fields template generation observed pods unready
+    fields=$(of_statefulset '{.status.updateRevision},{.metadata.generation},{.status.observedGeneration}') || return
+    IFS=, read -r template generation observed <<<"$fields"
+    [ "$generation" = "$observed" ] || { echo "Kubernetes has not yet acted on the newest values" >&2 && return 1; }
     pods=$(kubectl get pods -n "$voters" -l "app=$release-member,controller-revision-hash!=$template" -o \
-        "jsonpath={range .items[*]}{.metadata.name} {.status.conditions[?(@.type=='Ready')].status}{'\n'}{end}") || return
+        "jsonpath={range .items[*]}{.metadata.name} {.status.conditions[?(@.type=='Ready')].status}{'\n'}{end}") ||
+        { is_forbidden list pods; return; }
     [ -n "$pods" ] || return 0
     echo "these pods do not have the newest values yet:$(awk '{ printf " %s", $1 }' <<<"$pods")" >&2
     unready=$(awk '$2 != "True" { printf " %s", $1 }' <<<"$pods")
@@ -608,20 +617,30 @@ check_pods() {
     return 1
 }
 
-# Looks at the newest job of the CronJob that has a result. One that is trying again has failed so far.
-check_last_backup() {
-    local config failed
-    config=$(of_statefulset .metadata.annotations.quorumfs/config) || return
-    [[ $config = *'"name":"backup"'* ]] || return 0 # the token of the CronJob
-    failed=$(kubectl get jobs -n "$voters" --sort-by .metadata.creationTimestamp -o "jsonpath={range .items[*]}\
+# Prints the CronJob's newest job with a result, if it has failed. One that is trying again has failed so far.
+failed_backup() {
+    kubectl get jobs -n "$voters" --sort-by .metadata.creationTimestamp -o "jsonpath={range .items[*]}\
 {.metadata.ownerReferences[0].name},{.metadata.name},{.status.succeeded},{.status.failed}\
 {.status.conditions[?(@.type=='Failed')].status}{'\n'}{end}" |
         awk -F , -v release="$release" '$1 == release "-backup" && index($2, release "-reads-") != 1 && ($3 || $4) {
-            failed = $3 ? "" : $2 } END { print failed }') || return
-    [ -n "$failed" ] || return 0
-    echo "the last backup has failed: see \"kubectl logs -n $voters job/$failed\". To try again, run:" \
-        "kubectl create job -n $voters --from cronjob/$release-backup $release-backup-$(date +%s)" >&2
-    return 1
+            failed = $3 ? "" : $2 } END { print failed }'
+}
+
+check_backups() {
+    local config fields suspended due succeeded active failed again cronjob=cronjob/$release-backup
+    config=$(of_statefulset '{.metadata.annotations.quorumfs/config}') || return
+    [[ $config = *'"name":"backup"'* ]] || return 0 # the token of the CronJob
+    failed=$(failed_backup) || is_forbidden list jobs || return
+    again="To try again, run: kubectl create job -n $voters --from $cronjob $release-backup-$(date +%s)"
+    [ -z "$failed" ] || die "the last backup has failed: see \"kubectl logs -n $voters job/$failed\". $again"
+    fields=$(kubectl get -n "$voters" "$cronjob" --ignore-not-found -o \
+        'jsonpath={.spec.suspend},{.status.lastScheduleTime},{.status.lastSuccessfulTime},{.status.active}') ||
+        { is_forbidden get cronjobs; return; }
+    IFS=, read -r suspended due succeeded active <<<"$fields"
+    [[ -n $fields || $config != *'"schedule":'* ]] || die "no backups are made, because $cronjob is missing: apply the chart again"
+    [ "$suspended" != true ] || die "no backups are made, because $cronjob is suspended. To resume it, run:" \
+        "kubectl patch -n $voters $cronjob -p '{\"spec\":{\"suspend\":false}}'"
+    [[ -n $active || ! $due > $succeeded ]] || die "the backup that was due at $due was not made. $again"
 }
 
 check_members() {
@@ -640,7 +659,7 @@ do_status() {
     (check_members "$@") || status=$?
     if [ "$engine" = kubectl ]; then
         check_pods || status=1
-        check_last_backup || status=1
+        (check_backups) || status=1
     fi
     return $status
 }

@@ -227,7 +227,7 @@ END
     }
     left_after() (exec_in_pod 2 bash "$S/rounds" "$@") # a round for each status of the daemon
     cat >"$S/rounds" <<'END'
-. "$QFS_EXAMPLES/container/kubernetes/pod.sh" recorded cluster
+. "$QFS_EXAMPLES/container/kubernetes/pod.sh" recorded cluster >/dev/null
 for status; do SECONDS=$((SECONDS + 60)) && replace_stuck_pods "$status"; done
 cd "$S/api" && echo q-?
 END
@@ -245,6 +245,14 @@ END
     same "beside a ready pod" "$(left_after "$alone" "$alone")" "$all"
     pod 1 new False
     same "when it is stuck" "$(left_after "$alone" "$alone")" 'q-1 q-2'
+
+    rm -r "$S/2"
+    pod 0 old False
+    jq '.metadata.name = "q-1" | .status.containerStatuses[0].state.running = {}' "$S/api/q-0" >"$S/api/q-1"
+    jq -n '.data.cluster = ("c" | @base64)' >"$S/api/q-state"
+    same "without data, beside a running member" "$(left_after '' '')" 'q-1 q-2'
+    rm "$S/api/q-state"
+    same "before there is a cluster" "$(left_after '' '')" q-2
 }
 
 @test "the backup job keeps the newest backups, and refuses to keep none" {
@@ -258,6 +266,53 @@ END
     same "after the refusals" "$(kept)" 'quorumfs-a-r10.db quorumfs-a-r8.db quorumfs-a-r9.db'
     job 2
     same "the newest" "$(kept)" 'quorumfs-a-r10.db quorumfs-a-r9.db'
+}
+
+@test "an installation that was restored from another one's backup leaves that one's backups alone" {
+    job() { INSTALLATION=$1 NAME=quorumfs-a-r$2.db KEEP=1 QUORUMFS=$S/bin/made "$scripts/backup.sh"; }
+    scripts=$QFS_EXAMPLES/container/kubernetes
+    export BACKUPS=$S/backups
+    mkdir "$BACKUPS"
+    cat >"$S/bin/made" <<'END'
+#!/bin/sh
+printf '#!proof %064d\n' 1 >"$NAME" && echo "./$NAME: revision 1"
+END
+    chmod +x "$S/bin/made"
+    job n/real 1
+    job n/clone 2
+    job n/clone 3
+    same "the backups" "$(cd "$BACKUPS" && echo *)" 'quorumfs-a-r1.db quorumfs-a-r3.db'
+    same "the newest one's tree" "$("$scripts/related.sh" quorumfs-a-r3.db)" quorumfs-a-r3.db
+}
+
+@test "no default comes back that might compact history, or that the tree exceeds" {
+    cat >"$S/verdict" <<'END'
+. "$QFS_EXAMPLES/container/kubernetes/pod.sh" recorded cluster
+given=("$@")
+ask() { if [ "$1" = config ]; then echo "${given[1]}"; else printf 'bytes: %s\nhistory_bytes: %s\n' "${given[@]:2}"; fi; }
+if may_reset "$1"; then echo goes; else echo stays; fi
+END
+    while read -ra row; do # the verdict, the setting, and the sizes of the tree and of its history
+        same "${row[*]:1}" "$(exec_in_pod 0 bash "$S/verdict" "${row[@]:1}")" "${row[0]}"
+    done <<'END'
+goes  retain revisions:1000 3000000000 0
+stays retain revisions:1000 0 3000000000
+stays retain revisions:1000,bytes:3G 0 0
+stays retain revisions:3000001,bytes:1M 0 0
+stays retain time:2160h 0 0
+goes  quota 4G 0 3000000000
+stays quota 4G 3000000000 0
+goes  quota 2G 3000000000 0
+END
+}
+
+@test "status fails until Kubernetes has acted on the newest values" {
+    cat >"$S/bin/kubectl" <<'END'
+#!/bin/bash
+case $* in *observedGeneration*) echo old,2,1 ;; *replicas*) echo 1 ;; esac
+END
+    chmod +x "$S/bin/kubectl"
+    fails_with 'has not yet acted on the newest values' cluster status
 }
 
 # bats test_tags=slow
@@ -310,6 +365,13 @@ END
     set_settings {}
     check
     same "the settings" "$(config)" "$defaults"
+    set_settings '{retain: "time:2160h"}'
+    check
+    set_settings {}
+    run check
+    [[ $status = 1 && $output =~ stays\ time:2160h.*config\ retain\ (.*) ]]
+    same "a longer history" "$(config retain)" time:2160h
+    config retain "${BASH_REMATCH[1]}"
     config quota 9M
     set_settings '{quota: "much"}'
     fails_with much check

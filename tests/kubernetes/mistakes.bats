@@ -234,6 +234,29 @@ wrong_then_corrected() {
     wait_until 120 cluster status
 }
 
+@test "status fails while the CronJob makes no backups, and warns who may not see that" {
+    follow_advice() { # follow_advice FAULT
+        run cluster status
+        [[ $status = 1 && $output =~ $1.*run:\ (kubectl [^$'\n']*) ]]
+        eval "${BASH_REMATCH[1]}"
+    }
+    install_chart --set members=1
+    k patch cronjob q-backup -p '{"spec": {"suspend": true}}'
+    follow_advice suspended
+    # This is what a scheduled job leaves if it is deleted without a success.
+    k patch cronjob q-backup --subresource status -p '{"status": {"lastScheduleTime": "'"$(date -u +%FT%TZ)"'"}}'
+    follow_advice 'was not made'
+    wait_until 120 cluster status
+    k delete cronjob q-backup
+    fails_with 'cronjob/q-backup is missing' cluster status
+
+    k create role monitor --verb get,create --resource statefulsets,pods,pods/exec
+    k create rolebinding monitor --role monitor --user monitor
+    sed 's/user: {token/user: {as: monitor, token/' "$KUBECONFIG" >monitor
+    KUBECONFIG=monitor run cluster status
+    [[ $status = 0 && $output = *'may not list pods'*'may not list jobs'*'may not get cronjobs'* ]]
+}
+
 @test "recover takes the newest of three snapshots from different times" {
     install_chart
     start_writer

@@ -12,5 +12,7 @@ if [ -n "${HOLD:-}" ]; then
 fi
 report=$("${QUORUMFS:-quorumfs}" backup .)
 echo "$report"
+name=$(basename "${report%: revision *}")
+echo "$name ${INSTALLATION:-}" >>.installations
 ((KEEP > 0)) || { echo "KEEP is \"$KEEP\", which would remove all backups" >&2 && exit 2; }
-"$here/related.sh" "${report%: revision *}" | grep '^quorumfs-.*-r' | head -n "-$KEEP" | xargs -r rm -v --
+"$here/related.sh" "$name" | grep '^quorumfs-.*-r' | head -n "-$KEEP" | xargs -r rm -v --

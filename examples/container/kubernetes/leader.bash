@@ -71,13 +71,34 @@ quietly() {
     { said=$("$@" 2>&1 >&3); } 3>&1 || { echo "${said:-$* has failed}" >&2 && return 1; }
 }
 
+# is_within SIZE LIMIT: both may have a unit.
+is_within() { [ -n "$1" ] && (($(numfmt --from iec "$1") <= $(numfmt --from iec "$2"))); }
+number_of() { grep -oP "(^|,)$1: ?\K\w+" <<<"$2"; } # number_of NAME TEXT, which is a status or a value of retain
+
+# An upgrade that has only forgotten the values must neither compact history nor leave the tree over its quota.
+may_reset() {
+    local value status default=${DEFAULTS[$1]}
+    value=$(ask config "$1") && status=$(ask control status) || return
+    [ "$value" != "$default" ] || return 0
+    case $1 in
+        quota) is_within "$(number_of bytes "$status")" "$default" ;;
+        retain)
+            is_within "$(number_of revisions "$value")" "$(number_of revisions "$default")" &&
+                is_within "$(number_of bytes "$value" || number_of history_bytes "$status")" "$(number_of bytes "$default")"
+            ;;
+    esac && return
+    echo "$1 has left the values, but stays $value, because the default may be too small for your data." \
+        "Put it back into the values, or run: $CLUSTER_SH config $1 $default" >&2
+    return 1
+}
+
 # A setting that the chart has set goes back to its default when it leaves the values.
 apply_settings() {
     local name value wanted
     wanted=$(jq -r '.settings | to_entries[] | "\(.key) \(.value)"' <<<"$config") || return
     for name in "${!DEFAULTS[@]}"; do
         [[ -n ${state[setting.$name]:-} && $'\n'$wanted != *$'\n'"$name "* ]] || continue
-        quietly ask config "$name" "${DEFAULTS[$name]}" && save_state "setting.$name=" &&
+        may_reset "$name" && quietly ask config "$name" "${DEFAULTS[$name]}" && save_state "setting.$name=" &&
             say "$name is ${DEFAULTS[$name]} again, because the values no longer have it"
     done
     while read -r name value; do

@@ -5,16 +5,20 @@
 pods_path=/api/v1/namespaces/$NAMESPACE/pods stuck_pods='' next_look=0
 
 # Prints name and uid of each pod with an older template, if this pod has the newest and no pod is ready.
+# A pod without data has not tried its values on a daemon, so it spares the running pods of a cluster.
 find_stuck_pods() {
-    local i pods=''
+    local i pods='' spare=''
     load_statefulset && [ "$template" != null ] || return
+    has_data || { load_state && spare=${state[cluster]:-}; } || return
     for ((i = 0; i < replicas; i++)); do
         pods+=$(api "$pods_path/$STATEFULSET-$i") || (($? == MISSING)) || return
     done
-    jq -rs --arg template "$template" 'def is_new: .labels["controller-revision-hash"] == $template;
+    jq -rs --arg template "$template" --arg spare "$spare" '
+        def is_new: .labels["controller-revision-hash"] == $template;
         select(any(.[].status.conditions[]?; .type == "Ready" and .status == "True") | not) |
-        map(.metadata | select(.deletionTimestamp | not)) | select(any(.name == env.POD and is_new)) |
-        .[] | select(is_new | not) | "\(.name) \(.uid)"' <<<"$pods"
+        map(select(.metadata.deletionTimestamp | not)) | select(any(.metadata | .name == env.POD and is_new)) |
+        .[] | select($spare == "" or .status.containerStatuses[0].state.running == null) |
+        .metadata | select(is_new | not) | "\(.name) \(.uid)"' <<<"$pods"
 }
 
 # replace_stuck_pods STATUS, which is empty if the daemon does not answer. Only a pod that works with

@@ -53,13 +53,14 @@ securityContext:
 {{- toJson $sorted }}
 {{- end }}
 
-{{/* What the leader's pod reads: the settings of the cluster, the tokens, and the claim for backups. */}}
+{{/* What the leader's pod and cluster.sh read: the cluster's settings, the tokens, and the schedule and claim for backups. */}}
 {{- define "quorumfs.config" -}}
 {{- $config := dict "settings" (include "quorumfs.settings" . | fromJson).cluster "tokens" list }}
 {{- $tokens := deepCopy (.Values.tokens | default dict) }}
 {{- if (.Values.backup).schedule }}
   {{- if hasKey $tokens "backup" }}{{ fail "tokens.backup: the CronJob's token has that name" }}{{ end }}
   {{- $_ := set $tokens "backup" (dict "backup" true) }}
+  {{- $_ := set $config "schedule" .Values.backup.schedule }}
   {{- if not .Values.backup.claim }}
     {{- $spec := include "quorumfs.claimSpec" .Values.backup | fromYaml }}
     {{- $metadata := dict "name" (include "quorumfs.backupClaim" .) }}

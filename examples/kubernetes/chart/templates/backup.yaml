@@ -19,6 +19,7 @@ spec:
               command: [/kubernetes/backup.sh]
               env:
                 - {name: KEEP, value: {{ int .Values.backup.keep | quote }}}
+                - {name: INSTALLATION, value: "{{ .Release.Namespace }}/{{ .Release.Name }}"}
                 - {name: QUORUMFS_TOKEN_FILE, value: /etc/quorumfs/token}
               resources: {{ toJson .Values.resources }}
               {{- include "quorumfs.containerSecurity" . | nindent 14 }}
