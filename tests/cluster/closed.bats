@@ -85,11 +85,20 @@ joins() {
     everywhere renewed yes
 }
 
+# The slow cases run without the first one, which closes the cluster.
+close_cluster() {
+    wait_until 30 all_have_keys
+    closed_is yes || echo yes >"$QFS_ROOT/m1/.quorum/config/closed"
+    wait_until 30 closed_is yes
+    wait_all_serve
+}
+
 # The file has the new key, the table of members perhaps not yet: the old one vouches for it then.
 # bats test_tags=slow
 @test "a member that is killed while it replaces its key comes back" {
     local i pem=$QFS_ROOT/d2/member.pem
     has_another() { ! cmp -s "$pem" "$QFS_ROOT/pem"; }
+    close_cluster
     for i in 1 2 3; do
         cp "$pem" "$QFS_ROOT/pem"
         echo new >"$QFS_ROOT/m2/.quorum/members/2/key"
@@ -105,6 +114,7 @@ joins() {
 @test "a member that was away for many changes of a key still knows who is who" {
     local was changes=0
     is_new() { [ "$(key_of 1)" != "$was" ]; }
+    close_cluster
     member_stop 3
     while was=$(key_of 1) && echo new 2>/dev/null >"$QFS_ROOT/m1/.quorum/members/1/key"; do
         wait_until 30 is_new
