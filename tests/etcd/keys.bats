@@ -111,6 +111,8 @@ entries() { find . -mindepth 1 | wc -l; }
 
 @test "progress comes after the events, and counts revisions without any" { keys progress; }
 
+@test "progress waits for a watcher that is far behind" { keys progress_behind; }
+
 @test "a watcher hears when its events are gone, also when the keys are turned off" {
     keys compacted
 }

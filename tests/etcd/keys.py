@@ -158,6 +158,14 @@ def progress() -> None:
     expect("progress", (report["watch_id"], revision(report)), ("-1", first + 1))
 
 
+def progress_behind() -> None:
+    """The watcher needs several responses to catch up."""
+    wanted = [(put(["a"], "x" * 600_000), "PUT", "a") for _ in range(12)]
+    watch = Watch({"progress_request": {}}, start_revision=wanted[0][0])
+    expect("the events come first", watch.events(len(wanted)), wanted)
+    expect("progress", watch.next()["watch_id"], "-1")
+
+
 def compacted() -> None:
     first, second = put(["a"]), put(["a"])
     control("compact", second)

@@ -75,6 +75,11 @@ signed() {
     same "with the key of a reader" "$(takers "$(signed "$claim" 3 ro)")" ""
 }
 
+@test "a token that was never used is refused after its end" {
+    same "before its end" "$(takers "$(signed "$(claim $((EPOCHSECONDS + 3600)))" 3 3)")" "1 2 rw ro "
+    same "after its end" "$(takers "$(signed "$(claim $((EPOCHSECONDS - 60)))" 3 3)")" ""
+}
+
 # bats test_tags=timed
 @test "a token that is in use outlasts its end, and one that is not does not" {
     local ends=$((EPOCHSECONDS + 3)) token
