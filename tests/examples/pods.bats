@@ -278,7 +278,8 @@ END
 printf '#!proof %064d\n' 1 >"$NAME" && echo "./$NAME: revision 1"
 END
     chmod +x "$S/bin/made"
-    job n/real 1
+    (umask 077 && job n/real 1)
+    same "the mode, for jobs of other users" "$(stat -c %a "$BACKUPS/.installations")" 666
     job n/clone 2
     job n/clone 3
     same "the backups" "$(cd "$BACKUPS" && echo *)" 'quorumfs-a-r1.db quorumfs-a-r3.db'

@@ -13,6 +13,6 @@ fi
 report=$("${QUORUMFS:-quorumfs}" backup .)
 echo "$report"
 name=$(basename "${report%: revision *}")
-echo "$name ${INSTALLATION:-}" >>.installations
+(umask 0 && echo "$name ${INSTALLATION:-}" >>.installations) # a later job may have another uid
 ((KEEP > 0)) || { echo "KEEP is \"$KEEP\", which would remove all backups" >&2 && exit 2; }
 "$here/related.sh" "$name" | grep '^quorumfs-.*-r' | head -n "-$KEEP" | xargs -r rm -v --
