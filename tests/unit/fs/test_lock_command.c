@@ -90,6 +90,7 @@ static void a_silent_member_ends_the_command_after_half_of_the_session_ttl(void 
     assert_string_equal(buf_cstr(&why), "");
     client_release(&c, 0);
     buf_fini(&c.kept);
+    buf_fini(&why);
     assert_int_equal(status, 1);
     assert_int_equal(ended_ns, SESSION_TTL_S * SECOND / 2);
 }
