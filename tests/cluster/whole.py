@@ -29,8 +29,12 @@ def main():
     end = time.monotonic() + 30
     while not os.path.exists(read) and time.monotonic() < end:
         time.sleep(0.01)
-    writer = subprocess.Popen([sys.executable, "-c", WRITE, written])
     kept = os.open(read, os.O_RDONLY)
+    if os.environ.get("QUORUMFS_READS") == "cached":
+        # Until the second read the kernel may answer a stat by itself: see the limits in fs/mount/fresh/README.md.
+        for _ in range(2):
+            assert os.pread(kept, 50, 0) == b"a" * 50
+    writer = subprocess.Popen([sys.executable, "-c", WRITE, written])
     try:
         rounds, end = 0, time.monotonic() + 200
         while rounds < int(sys.argv[3]) or (len(versions) < 50 and time.monotonic() < end):
