@@ -523,7 +523,7 @@ do_backup() {
     temporary=$(mktemp "$1.XXXXXX")
     trap 'rm -f "$temporary"' EXIT
     step "$sound" backup | gzip -d >"$temporary"
-    sync
+    sync -- "$temporary"
     mv "$temporary" "$1"
 }
 
