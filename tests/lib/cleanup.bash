@@ -36,6 +36,10 @@ force_unmount() {
 cleanup() {
     local file mount pid
     [[ $1 == */quorumfs-test.?* ]] || return 1
+    # Whoever writes to a frozen disk cannot be killed, and after umount -l nobody can thaw it.
+    for mount in $(awk -v r="$1/" 'index($5, r) == 1 && / - ext4 / {print $5}' /proc/self/mountinfo); do
+        fsfreeze -u "$mount" 2>/dev/null || true
+    done
     for file in "$1"/*.pid; do
         [ ! -e "$file" ] || force_unmount "${file%.pid}"
     done
