@@ -89,9 +89,7 @@ is_held() { ends_with 75 'held by another' quorumfs lock --mount "$MNT" "$name" 
 @test "each signal reaches the command once, and the wrapper dies as the command does" {
     within 60 python3 - "$QUORUMFS" lock --mount "$MNT" "$name" -- 3>&- <<'END'
 import os, signal as s, subprocess, sys
-tells = """import os, signal as s
-while os.readlink(f"/proc/{os.getppid()}/cwd") != "/":  # until the keeper knows that this process runs
-    os.sched_yield()
+tells = """import signal as s
 s.pthread_sigmask(s.SIG_BLOCK, s.valid_signals() - {s.SIGINT})
 s.signal(s.SIGINT, s.SIG_DFL)
 s.pthread_sigmask(s.SIG_UNBLOCK, {s.SIGINT})

@@ -294,13 +294,36 @@ void child_end(struct child *child, int64_t grace_ns)
     }
 }
 
+/* The keeper forgets the signals that COMMAND was not there to get. The new process waits for that,
+ * or a signal that it has handled could be forgotten too, and be passed on a second time. */
+static pid_t fork_command(struct child *child)
+{
+    int gate[2], error;
+    pid_t pid;
+
+    if (pipe2(gate, O_CLOEXEC))
+        return -1;
+    pid = fork();
+    error = errno;
+    if (pid > 0) {
+        note_signals(child);
+        memset(child->seen_ns, 0, sizeof child->seen_ns);
+    }
+    close(gate[1]);
+    if (pid == 0)
+        (void)poll(&(struct pollfd){gate[0], POLLIN, 0}, 1, -1);
+    close(gate[0]);
+    errno = error;
+    return pid;
+}
+
 static void start_command(struct client *c, struct child *child, int held, const sigset_t *mask)
 {
     const pid_t parent = child->guarded ? getpid() : 0;
 
     change_name(c->argv);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
-    child->pid = fork();
+    child->pid = fork_command(child);
     if (child->pid == 0)
         become(c->run, parent, held, mask);
     if (child->pid < 0) {
@@ -308,8 +331,6 @@ static void start_command(struct client *c, struct child *child, int held, const
         child->pid = 0;
         child->status = W_EXITCODE(OPTS_EXIT_FAILED, 0);
     }
-    note_signals(child);
-    memset(child->seen_ns, 0, sizeof child->seen_ns); /* COMMAND was not there to get these */
     let_go();
 }
 
