@@ -277,6 +277,7 @@ closed_pipe() {
 }
 
 # start_wait ARGUMENT...: returns when the command has looked. It says so only on a terminal.
+# It runs as the user $WAITER, if that is set.
 start_wait() {
     local -A option=([mount]="--mount=$M1" [socket]=--mount=data [token]=--token-file=token)
     : >waiting
@@ -284,6 +285,7 @@ start_wait() {
 master, terminal = os.openpty()
 os.set_inheritable(master, True)
 os.dup2(terminal, 1)
+if uid := int(os.getenv("WAITER", 0)): os.setgroups([]); os.setgid(uid); os.setuid(uid)
 os.execv(sys.argv[1], sys.argv[1:])' "$QUORUMFS" wait "$@" "${option[$way]}" 2>>waiting 3>&- &
     job=$! jobs+=("$!")
     wait_until 60 grep -q 'waiting for' waiting
@@ -312,6 +314,22 @@ waits() {
 }
 
 @test "wait ends when a path exists, has had a value for a moment, or is gone" { by_each_way waits; }
+
+@test "an ordinary user's wait sees a file that was private at first, as with cp -a" {
+    mkdir -p "$M1/app" source
+    echo ready >source/k
+    chmod a+rX "$M1/app" source source/k
+    install "$QUORUMFS" "$QFS_ROOT/waiter"
+    WAITER=1234 QUORUMFS=$QFS_ROOT/waiter way=mount start_wait "$M1/app/copy/k" --timeout 1m
+    cp -a source "$M1/app/copy"
+    wait "$job"
+    WAITER=1234 QUORUMFS=$QFS_ROOT/waiter way=mount start_wait "$M1/app/late" --value ready --timeout 2m
+    install -m 600 source/k "$M1/app/late"
+    wait_until 60 grep -q 'waiting for the permission' waiting
+    ends_with 1 'cannot read' as_user wait "$M1/app/late" --value ready
+    chmod 644 "$M1/app/late"
+    wait "$job"
+}
 
 @test "wait works with a token that may only read" {
     quorumfs token update "$T" --read app --mount "$M1"

@@ -328,9 +328,14 @@ int subscription_next(struct subscription *s, struct events *out)
     return check_output(s);
 }
 
+int64_t subscription_newest(const struct subscription *s)
+{
+    return !s->route_changes && s->route_checked > s->at ? s->route_checked : s->at;
+}
+
 int subscription_look(struct subscription *s, int64_t rev, struct side *out)
 {
-    assert(rev > 0 && rev <= s->at);
+    assert(rev > 0 && rev <= subscription_newest(s));
     if (!s->states)
         return revision_open(s->c, rev, subscription_path(s), 0, out);
     out->listing = s->c->endpoint->states->listing(s->states);

@@ -46,7 +46,9 @@ int subscription_open_log(struct client *c, const char *path, int64_t at, int64_
 int subscription_next(struct subscription *s, struct events *out);
 /* Where the path leads at the events that were delivered last. */
 const char *subscription_path(struct subscription *s);
-/* Opens that path, without what is below it, at s->at or at the revision of such an event. */
+/* The newest revision at which it is known to lead there. */
+int64_t subscription_newest(const struct subscription *s);
+/* Opens that path, without what is below it, at that revision or at that of such an event. */
 int subscription_look(struct subscription *s, int64_t rev, struct side *out);
 void subscription_close(struct subscription *s);
 

@@ -7,6 +7,7 @@
 #include <sysexits.h>
 
 #include "fs/cmd/base/watchdog.h"
+#include "fs/cmd/endpoint/endpoint.h"
 #include "fs/cmd/endpoint/open.h"
 #include "fs/cmd/endpoint/revision.h"
 #include "fs/cmd/endpoint/subscription.h"
@@ -17,7 +18,9 @@ struct waiter {
     const char *path; /* in the tree; NULL: the endpoint is not open yet */
     struct subscription subscription;
     int64_t timeout_ns, until_ns;
-    bool holds; /* the condition */
+    int64_t looked_at; /* the revision of the last look; 0: there was none */
+    bool holds;        /* the condition */
+    bool was_denied;
 };
 
 /* `echo` and `announce` end a value with a newline, and `put` does not. 0 or an errno. */
@@ -34,34 +37,50 @@ static int has_value(const struct side_entry *e, const struct stat *st, const ch
     return error;
 }
 
-static int judge(struct client *c, struct side *tree, const char *path, bool *holds)
+/* `cp -a` and others keep what they make private until it is complete. */
+static int wait_for_permission(struct waiter *w, const char *path)
 {
+    if (!w->was_denied)
+        client_warn("waiting for the permission to read \"%s\"", path);
+    w->was_denied = true;
+    w->holds = false;
+    return 0;
+}
+
+static int judge(struct waiter *w, struct side *tree, const char *path)
+{
+    struct client *c = w->c;
     const char *text = c->option[CLIENT_VALUE];
     struct side_entry e;
     struct stat st;
     int error = side_stat(tree, path, &e, &st);
 
-    *holds = error == (c->option[CLIENT_ABSENT] ? ENOENT : 0);
+    w->holds = error == (c->option[CLIENT_ABSENT] ? ENOENT : 0);
     if (error == ENOENT)
         return revision_refuse_links(c, tree, path);
     if (!error && text && !S_ISREG(st.st_mode))
         return client_fail(c, "\"%s\" is a %s, and --value is for files", path,
                            changes_type_name(st.st_mode));
     if (!error && text)
-        error = has_value(&e, &st, text, holds);
+        error = has_value(&e, &st, text, &w->holds);
+    if (error == EACCES && w->looked_at)
+        return wait_for_permission(w, path);
     if (endpoint_is_outage(error))
         c->outage = CLIENT_EXIT_UNREACHABLE;
     return error ? client_fail(c, "cannot read \"%s\": %s", path, client_strerror(error)) : 0;
 }
 
-static int look(struct subscription *s, int64_t rev, bool *holds)
+static int look(struct waiter *w, int64_t rev)
 {
+    struct subscription *s = &w->subscription;
     const size_t mark = client_mark(s->c);
     struct side tree = {.root = -1, .top = ""};
     int status = subscription_look(s, rev, &tree);
 
     if (!status)
-        status = judge(s->c, &tree, subscription_path(s), holds);
+        status = judge(w, &tree, subscription_path(s));
+    if (!status)
+        w->looked_at = rev;
     side_close(&tree);
     client_release(s->c, mark);
     return status;
@@ -122,11 +141,19 @@ static int subscribe(struct waiter *w)
 static int look_at(struct waiter *w, int64_t rev)
 {
     for (bool is_first = true;; is_first = false) {
-        int status = look(&w->subscription, rev, &w->holds);
+        int status = look(w, rev);
 
         if (!pause_for_outage(w, &status, is_first))
             return status;
     }
+}
+
+/* A user gets no event from a directory that is closed to them, and none when it is opened. */
+static int look_for_hidden_changes(struct waiter *w)
+{
+    const int64_t rev = subscription_newest(&w->subscription);
+
+    return endpoint_rules(w->c)->caller != 0 && rev > w->looked_at ? look_at(w, rev) : 0;
 }
 
 static int look_at_next_changes(struct waiter *w)
@@ -137,7 +164,7 @@ static int look_at_next_changes(struct waiter *w)
     for (size_t i = 0; !status && !w->holds && i < events.n; i = events_end_of_revision(&events, i))
         status = look_at(w, events.list[i].rev);
     events_free(&events);
-    return status;
+    return status || w->holds ? status : look_for_hidden_changes(w);
 }
 
 static int await(struct waiter *w)
