@@ -19,7 +19,23 @@ setup() {
     quorumfs publish good "$D"
 }
 
-edit() { within 60 vim -u NONE -i NONE -N -e --cmd 'set backupskip= updatecount=200' "$@" -c q "$D/site" </dev/null >/dev/null; }
+edit() { within 60 vim -u NONE -i NONE -N -e --cmd 'set backupskip= updatecount=200' "$@" -c q "$D/${edited:-site}" </dev/null >/dev/null; }
+
+# in_thread TEXT: a second thread of Python runs it, with the file's path in `p`.
+in_thread() {
+    python3 -I -S -c 'import os, sys, threading
+threading.Thread(target=exec, args=(sys.argv[1], {"os": os, "p": sys.argv[2]})).start()' "$1" "$D/site"
+}
+
+# save_after STEPS: they open the path `p` as `f`, which is then written. Prints that path.
+save_after() { python3 -I -S -c "import os; p = '$D/site'; $1; f.write('bad'); f.close(); os.chmod(p, 0o640); print(p)"; }
+
+# goes_back_to_empty FILE REV ARGUMENT...: by that rollback, whose warning names REV.
+goes_back_to_empty() {
+    quorumfs rollback "${@:3}" 2>warning
+    grep "goes back to being empty.* name revision $2\$" warning
+    same size "$(stat -c %s "$1")" 0
+}
 
 # is_undone COMMAND...: by a rollback of the directory on the mount and with a token, and by one of the file.
 is_undone() {
@@ -41,6 +57,34 @@ is_undone() {
 @test "a save of vim in place is undone" { is_undone edit -c 'set backupcopy=yes' -c s/good/bad/ -c w; }
 @test "a run of sed -i is undone" { is_undone sed -i.bak s/good/bad/ "$D/site" "$D/other"; }
 @test "a run of install is undone" { is_undone install -m 640 bad/site "$D/site"; }
+
+@test "a save of vim is undone if its backup has another name: by a link, or since the name is taken" {
+    mkdir good/enabled
+    ln -s ../site good/enabled/link
+    echo older >good/site~
+    quorumfs publish good "$D"
+    edited=enabled/link is_undone edit -c s/good/bad/ -c w
+    same 'last change beside the link' "$(quorumfs diff "$D/enabled" | grep -c 'link~')" 0
+    edit -c s/good/bad/ -c w
+    quorumfs rollback "$D"
+    diff -r good "$D"
+    in_thread 'f = open(p + "2", "w"); f.write("wanted"); f.close(); os.unlink(p + "~")'
+    quorumfs rollback "$D"
+    same 'after a write and the removal of an old backup' "$(<"$D/site2") $(<"$D/site~")" 'wanted older'
+}
+
+@test "the threads of a program are one writer" {
+    local before
+    in_thread 'f = open(p + ".new", "x"); f.write("bad"); f.close(); os.rename(f.name, p)'
+    quorumfs rollback "$D"
+    diff -r good "$D"
+    before=$(<"$M1/.quorum/revision")
+    in_thread 'os.unlink(p); f = open(p, "x"); f.write("bad"); f.close()'
+    ends_with 1 "go back to: $before (before" quorumfs rollback "$D"
+    before=$(<"$M1/.quorum/revision")
+    in_thread 'os.truncate(p, 0); f = open(p, "a"); f.write("worse"); f.close()'
+    goes_back_to_empty "$D/site" "$before" "$D"
+}
 
 @test "no empty file is left of a run of mv, cp, tar or git" {
     git init -q bad
@@ -118,12 +162,31 @@ os.rename(f.name, sys.argv[1])' "$D/site" "$@" 3>&-
     same contents "$(<"$D/site") $(<"$D/other")" 'bad wanted'
 }
 
-@test "a file that any program has emptied or removed on its way is not put back unasked" {
+@test "a file that its writer has emptied before goes back to that, with a warning" {
     local before steps path
-    for steps in 'os.unlink(p); f = open(p, "x")' 'os.truncate(p, 0); f = open(p, "a")' \
-        'os.unlink(p); f = open(p, "w")' 'p += "2"; open(p, "x").close(); os.chmod(p, 0o600); f = open(p, "w")'; do
+    before=$(<"$M1/.quorum/revision")
+    bash -c ': >"$0"; echo x >"$0"' "$D/site"
+    goes_back_to_empty "$D/site" "$before" "$D" --now
+    ends_with 1 'has itself undone one' quorumfs rollback "$D" --now
+    quorumfs rollback "$D" "$before"
+    for steps in 'os.truncate(p, 0); f = open(p, "a")' \
+        'p += "2"; open(p, "x").close(); os.chmod(p, 0o600); f = open(p, "w")'; do
         before=$(<"$M1/.quorum/revision")
-        path=$(python3 -I -S -c "import os; p = '$D/site'; $steps; f.write('bad'); f.close(); os.chmod(p, 0o640); print(p)")
+        path=$(save_after "$steps")
+        goes_back_to_empty "$path" "$before" "${path#"$M1/"}" --token-file token
+        quorumfs rollback "$D" "$before"
+        save_after "$steps"
+        quorumfs rollback "$D" "$before"
+        diff -r good "$D"
+        ends_with 1 'has itself undone one' quorumfs rollback "$D" --now
+    done
+}
+
+@test "a file that any program has removed on its way is not put back unasked" {
+    local before steps path
+    for steps in 'os.unlink(p); f = open(p, "x")' 'os.unlink(p); f = open(p, "w")'; do
+        before=$(<"$M1/.quorum/revision")
+        path=$(save_after "$steps")
         ends_with 1 "go back to: $before (before" quorumfs rollback "$D" --now
         ends_with 1 "go back to: $before (before" quorumfs rollback "${path#"$M1/"}" --token-file token
         same content "$(<"$path")" bad

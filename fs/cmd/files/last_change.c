@@ -220,9 +220,9 @@ static int is_missing_or_empty(struct client *c, const char *path, int64_t rev, 
     return client_fail(c, "cannot look at \"%s\": %s", path, client_strerror(error));
 }
 
-/* Many programs remove or empty a file, or create it empty, before they write it. A script may do
- * so on purpose. So if the saving process has itself left the file in such a state, both that state
- * and the one before it are choices. */
+/* Many programs remove or empty a file, or create it empty, before they write it. Both that state
+ * and the one before it may be meant. Scripts empty files on purpose, so that counts as a change of
+ * its own. After a removal, the user has to choose. */
 static int check_beginning(struct history *h, const struct extent *x, struct last_change *out)
 {
     enum { STEPS_MAX = 16 };
@@ -230,12 +230,14 @@ static int check_beginning(struct history *h, const struct extent *x, struct las
     struct history own = {
         .c = h->c, .path = x->file, .oldest = h->oldest, .cursor.unread = out->before};
     struct event step = *first;
+    int64_t before = out->before;
+    bool was_removed = false;
     int status = 0;
 
     for (size_t i = 0, at = 0; i < STEPS_MAX; i++, at = events_end_of_revision(&own.events, at)) {
         bool is_blank = false;
 
-        status = is_missing_or_empty(h->c, x->file, out->before, &is_blank);
+        status = is_missing_or_empty(h->c, x->file, before, &is_blank);
         if (!status && is_blank)
             status = read_step_before(&own, at, &step);
         if (status || !is_blank || at == own.events.n ||
@@ -243,12 +245,17 @@ static int check_beginning(struct history *h, const struct extent *x, struct las
             is_long_before(&own.events.list[at], &step))
             break;
         step = own.events.list[at];
-        out->before = events_revision_before(&step);
+        before = events_revision_before(&step);
+        was_removed = was_removed || step.old_path || !strcmp(step.what, "delete");
     }
-    if (step.rev != first->rev)
-        out->choices =
-            client_format(h->c, "%s, %" PRId64 " (where \"%s\" is empty or missing)",
-                          name_choice(h->c, &step), events_revision_before(first), x->file);
+    if (was_removed) {
+        out->choices = client_format(h->c, "%s, %" PRId64 " (where \"%s\" is empty or missing)",
+                                     name_choice(h->c, &step), out->before, x->file);
+        out->before = before;
+    } else if (before != out->before) {
+        out->emptied = client_format(h->c, "%s", x->file);
+        out->before_emptied = before;
+    }
     events_free(&own.events);
     return status;
 }
@@ -310,26 +317,34 @@ int last_change_find(struct client *c, const char *path, struct last_change *out
     return status ? status : find_until(c, path, head, out);
 }
 
-int last_change_check_no_undo(struct client *c, const char *path, int64_t before)
+static int check_not_back_at(struct client *c, const char *path, int64_t earlier, int64_t before)
 {
     struct patch p = patch_of(c, path);
-    struct last_change earlier = {0};
     int64_t head = 0;
     bool is_new = false;
-    int status = find_until(c, path, before, &earlier);
+    int status = revision_head(c, &head);
 
-    if (status || !earlier.before)
-        return status;
-    status = revision_head(c, &head);
     if (!status)
-        status = patch_touch_between(&p, earlier.before, head);
+        status = patch_touch_between(&p, earlier, head);
     if (!status)
-        status = differs(&p, earlier.before, head, false, &is_new);
+        status = differs(&p, earlier, head, false, &is_new);
     patch_clear(&p);
     if (status || is_new)
         return status;
     return client_fail(c,
                        "the last change of \"%s\" has itself undone one: name revision %" PRId64
                        " to speed that up, or %" PRId64 " to take it back",
-                       c->words[0], earlier.before, before);
+                       c->words[0], earlier, before);
+}
+
+int last_change_check_no_undo(struct client *c, const char *path, int64_t before)
+{
+    struct last_change earlier = {0};
+    int status = find_until(c, path, before, &earlier);
+
+    if (!status && earlier.before)
+        status = check_not_back_at(c, path, earlier.before, before);
+    if (!status && earlier.emptied)
+        status = check_not_back_at(c, path, earlier.before_emptied, before);
+    return status;
 }

@@ -8,6 +8,8 @@
 struct last_change {
     int64_t before;      /* the revision before it; 0: the history has none */
     const char *choices; /* NULL, unless that is in doubt: then the revisions that may be meant */
+    const char *emptied; /* NULL, or a file that is empty at `before` because of the same process */
+    int64_t before_emptied;
 };
 
 /* These return 0 or an exit status. */

@@ -247,6 +247,10 @@ static int open_last_change(struct copy *p)
     p->touched = (struct patch){.c = c, .path = p->path, .skips_swap_files = true};
     if (c->option[CLIENT_NOW])
         status = last_change_check_no_undo(c, p->path, last.before);
+    if (!status && last.emptied)
+        client_warn("\"%s\" goes back to being empty, as its writer had left it just before; to "
+                    "undo that too, name revision %" PRId64,
+                    last.emptied, last.before_emptied);
     if (!status)
         status = revision_head(c, &head);
     if (!status)

@@ -71,9 +71,32 @@ static bool is_backup_of(const char *path, const char *file)
     return !strncmp(path, file, len) && !strcmp(path + len, "~");
 }
 
+static bool ends_by_removing_backup(const struct save *s)
+{
+    return is(&s->last, "delete") && !fnmatch("*~", s->last.path, 0);
+}
+
+/* The name of a backup need not tell the file: vim names it after the symbolic link that it was
+ * given, and changes a name that is taken. Then the write counts once the backup turns out to have
+ * been made just before it. */
+static enum save_step judge_by_backup(struct save *s, const struct event *e)
+{
+    if (is(e, "attrib"))
+        return SAVE_PENDING;
+    if (!is(e, "put"))
+        return SAVE_BEFORE;
+    if (!strcmp(e->path, s->last.path)) /* the file lies outside the path whose log is read */
+        return SAVE_STEP;
+    s->file = e->path;
+    s->has_content = true;
+    return SAVE_PENDING;
+}
+
 /* After it has written a file, a program sets its attributes, and removes its backup. */
 static enum save_step judge_ending(struct save *s, const struct event *e)
 {
+    if (ends_by_removing_backup(s) && !is_backup_of(s->last.path, e->path))
+        return judge_by_backup(s, e);
     if (is(&s->last, "delete") ? !is_backup_of(s->last.path, e->path)
                                : strcmp(e->path, s->last.path) != 0)
         return SAVE_BEFORE;
@@ -98,6 +121,8 @@ static enum save_step judge_beginning(const struct save *s, const struct event *
         return SAVE_STEP;
     if (is(e, "delete"))
         return SAVE_BEFORE;
+    if (ends_by_removing_backup(s) && !strcmp(e->path, s->last.path))
+        return SAVE_STEP;
     return is_temporary || is_backup_of(e->path, s->file) ? SAVE_STEP : SAVE_BEFORE;
 }
 

@@ -525,6 +525,8 @@ void pending_submit(struct fs *fs, struct store_command *cmd, const struct pendi
     if (call->req)
         fs->pending->hooks->hold(fs, &p->hold, cmd);
     named = with_names(cmd, &names);
+    if (cmd->comm == comm) /* the hold needs the thread, but the log names the process, as it does for a commit */
+        named.pid = proc_tgid(cmd->pid);
     /* What nobody waits for has already happened as its program sees it, so nothing may pass it. */
     replica_submit_shared(fs->replica, &p->request, &named, &(struct replica_share){.weight = call->req ? weight_of(fs, cmd) : 0, .is_local = true});
 }
