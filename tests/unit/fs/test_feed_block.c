@@ -45,10 +45,31 @@ static void a_chmod_counts_for_all_directories_below_from_the_next_event_on(void
     assert_shown_puts(k, before, "\ta/b/first\ta/b/last");
 }
 
+static void names_need_the_rights_to_list_and_to_search_where_they_are_now(void **state)
+{
+    struct kit *k = *state;
+    const int64_t before = kit_glance(k).rev;
+    uint64_t closed, moved;
+
+    assert_int_equal(kit_mkdir(k, STORE_ROOT_INO, "closed"), 0);
+    closed = k->res.ino;
+    assert_int_equal(kit_chmod(k, closed, 0711), 0);
+    assert_int_equal(kit_put(k, closed, "unlisted", "x"), 0);
+    assert_int_equal(kit_chmod(k, closed, 0744), 0);
+    assert_int_equal(kit_mkdir(k, STORE_ROOT_INO, "a"), 0);
+    assert_int_equal(kit_mkdir(k, k->res.ino, "b"), 0);
+    moved = k->res.ino;
+    assert_int_equal(kit_put(k, moved, "first", "x"), 0);
+    assert_int_equal(kit_rename(k, STORE_ROOT_INO, "a", closed, "a", 0), 0);
+    assert_int_equal(kit_put(k, moved, "secret", "x"), 0);
+    assert_shown_puts(k, before, "\ta/b/first");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         KIT_TEST(a_chmod_counts_for_all_directories_below_from_the_next_event_on),
+        KIT_TEST(names_need_the_rights_to_list_and_to_search_where_they_are_now),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -800,6 +800,69 @@ static void test_a_stop_ends_all_waits(void **state)
     assert_int_equal(n_commands, 2);
 }
 
+static void test_a_loss_counts_before_the_hook_of_the_lapse(void **state)
+{
+    struct lock *l = ask(STORE_LOCK_WHOLE, true);
+
+    (void)state;
+    answer(0, 0, 100);
+    holds = false;
+    assert_false(locks_is_held(l));
+    holds = true;
+    event(STORE_LOCK_LOST, OWN + 1, 1, 0);
+    assert_true(locks_is_held(l));
+    event(STORE_LOCK_LOST, OWN, 1, 0);
+    assert_int_equal(told.n_lost, 1);
+}
+
+static void test_a_lock_with_an_unknown_result_is_given_back(void **state)
+{
+    (void)state;
+    ask(STORE_LOCK_WHOLE, true);
+    answer(0, QE_TIMEDOUT, 0);
+    expect_command(1, STORE_OP_UNLOCK, 1);
+}
+
+static void test_a_grant_waits_for_all_unlocks_of_its_owner(void **state)
+{
+    (void)state;
+    ask(STORE_LOCK_RANGE, true);
+    assert_int_equal(locks_unrange(&fs, 42, 3, 20, 29, NULL, NULL), 0);
+    assert_int_equal(locks_unrange(&fs, 42, 3, 30, 39, NULL, NULL), 0);
+    answer(0, 0, 100);
+    answer(1, 0, 0);
+    assert_int_equal(told.n_done, 0);
+    answer(2, QE_STALE, 0);
+    assert_int_equal(told.n_done, 1);
+}
+
+static void test_who_leaves_before_its_command_sends_none(void **state)
+{
+    (void)state;
+    assert_int_equal(locks_unrange(&fs, 42, 3, 0, 9, on_settled, NULL), 0);
+    locks_leave(ask(STORE_LOCK_RANGE, true));
+    answer(0, QE_NOLOCK, 0);
+    assert_int_equal(told.settle_err, QE_NOLOCK);
+    assert_int_equal(told.err, QE_INTR);
+    assert_int_equal(n_commands, 1);
+}
+
+static void test_nothing_is_repaired_during_a_lapse_or_an_unlock(void **state)
+{
+    (void)state;
+    ask(STORE_LOCK_RANGE, true);
+    answer(0, 0, 100);
+    listed[1].request = 0;
+    store_has(20, 90);
+    listed[20].class = STORE_LOCK_RANGE;
+    holds = false;
+    install();
+    holds = true;
+    assert_int_equal(locks_unrange(&fs, 42, 3, 0, 9, NULL, NULL), 0);
+    install();
+    assert_int_equal(locks_repairs(&fs), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -836,6 +899,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_an_unlock_is_repeated_until_it_has_run, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_lock_waits_for_its_owners_unlock, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_stop_ends_all_waits, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_loss_counts_before_the_hook_of_the_lapse, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_lock_with_an_unknown_result_is_given_back, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_grant_waits_for_all_unlocks_of_its_owner, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_who_leaves_before_its_command_sends_none, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_nothing_is_repaired_during_a_lapse_or_an_unlock, setup, teardown),
     };
 
     return cmocka_run_group_tests_name("locks", tests, NULL, NULL);

@@ -160,6 +160,50 @@ static void a_directory_that_is_forgotten_while_it_is_compared_hides_nothing_of_
     assert_int_equal(f->r->stats.failed, 2); /* the new file, and its directory */
 }
 
+static void compacted_changes_are_found_by_comparing(void **state)
+{
+    struct fixture *f = *state;
+    const uint64_t dir = known_dir(f, "d");
+
+    assert_int_equal(kit_put(f->kit, dir, "changed", "1"), 0);
+    assert_int_equal(kit_put(f->kit, dir, "same", "1"), 0);
+    f->r->mailed = f->kit->res.rev;
+    f->r->behind = true;
+    assert_int_equal(kit_put(f->kit, dir, "changed", "2"), 0);
+    assert_int_equal(kit_put(f->kit, dir, "changed", "3"), 0);
+    assert_int_equal(kit_compact(f->kit, changed_by(f, OTHER_MEMBER)), 0);
+    replay_woken(&f->fs);
+    replay_woken(&f->fs);
+    assert_int_equal(f->r->stats.failed, 1);
+}
+
+static void a_second_database_hides_nothing_of_the_first(void **state)
+{
+    struct fixture *f = *state;
+    const uint64_t dirs[] = {known_dir(f, "a"), known_dir(f, "b")};
+
+    f->r->mailed = f->kit->res.rev;
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(kit_chmod(f->kit, dirs[i], 0700), 0);
+        replay_installed(&f->fs, f->kit->res.rev);
+    }
+    assert_true(is_woken(f));
+    replay_woken(&f->fs);
+    assert_int_equal(f->r->stats.failed, 2);
+}
+
+static void an_unanswered_change_does_not_hold_up_the_next_batch(void **state)
+{
+    struct fixture *f = *state;
+
+    assert_int_equal(kit_mkdir(f->kit, ROOT, "own"), 0);
+    changed_by(f, KIT_MEMBER);
+    assert_int_equal(kit_mkdir(f->kit, ROOT, "other"), 0);
+    changed_by(f, OTHER_MEMBER);
+    replay_woken(&f->fs);
+    assert_int_equal(f->r->stats.failed, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -167,6 +211,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_own_change_that_nobody_answers_is_told_by_and_by, setup, teardown),
         cmocka_unit_test_setup_teardown(the_rest_is_read_again_whatever_has_emptied_the_queue, setup, teardown),
         cmocka_unit_test_setup_teardown(a_directory_that_is_forgotten_while_it_is_compared_hides_nothing_of_the_next, setup, teardown),
+        cmocka_unit_test_setup_teardown(compacted_changes_are_found_by_comparing, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_second_database_hides_nothing_of_the_first, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_unanswered_change_does_not_hold_up_the_next_batch, setup, teardown),
     };
 
     return cmocka_run_group_tests_name("replay_intake", tests, NULL, NULL);

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "fs/service/request/filter.h"
 #include "fs/service/request/request.h"
 
 enum { SINCE = 10, HEAD = 20 };
@@ -149,6 +150,8 @@ static void an_entry_gives_no_further_rights(void **state)
     assert_true(may_link(r, "../f"));
     assert_false(may_link(r, "../../db/password"));
     assert_false(may_link(r, "other_link/../f"));
+    assert_false(may_link(r, "../../../logs/f"));
+    assert_false(may_link(r, "../../../../apps/web/f"));
     assert_false(may_link(r, "/etc/shadow"));
     assert_null(permit_entry(r, &(Qfr__Entry){.mode = S_IFREG | 0755}));
     assert_non_null(permit_entry(r, &(Qfr__Entry){.mode = S_IFREG | 04755}));
@@ -159,6 +162,80 @@ static void a_backup_and_other_control_files_are_refused(void **state)
 {
     assert_int_equal(permit_read_file(*state, "snapshot.db"), QE_ACCES);
     assert_int_equal(permit_read_file(*state, "invitations"), QE_ACCES);
+}
+
+static int ask_hurried(struct request *r, char *path)
+{
+    return permit_call(r, &(Qfr__Request){.kind_case = QFR__REQUEST__KIND_HURRIED,
+                                          .hurried = &(Qfr__Log){.path = path}});
+}
+
+static void hurried_revisions_need_a_new_token_and_the_right_to_read(void **state)
+{
+    struct request *r = *state;
+
+    assert_int_equal(ask_hurried(r, "hosts/web1"), QE_ACCES);
+    assert_int_equal(list(r, QFR__LIST__PURPOSE__HURRIED, HEAD, "hosts/web1"), QE_ACCES);
+    r->rules.has_syntax_2 = true;
+    assert_int_equal(ask_hurried(r, "hosts"), 0);
+    assert_int_equal(ask_hurried(r, "services"), QE_ACCES);
+    assert_int_equal(list(r, QFR__LIST__PURPOSE__HURRIED, HEAD, "services"), QE_ACCES);
+    assert_int_equal(list(r, QFR__LIST__PURPOSE__HURRIED, 0, "hosts/web1"), QE_ACCES);
+}
+
+static void a_request_without_a_path_needs_its_right_too(void **state)
+{
+    static const char *const files[] = {"revision", "status", "followers", "parts"};
+    const Qfr__Request at = {.kind_case = QFR__REQUEST__KIND_AT};
+    const Qfr__Request old = {.kind_case = QFR__REQUEST__KIND_LIST,
+                              .list = &(Qfr__List){.revision = SINCE}};
+    struct request *r = *state;
+
+    assert_int_equal(permit_call(r, &(Qfr__Request){0}), QE_NOTSUP);
+    assert_int_equal(permit_call(r, &at), 0);
+    assert_int_equal(permit_call(r, &old), 0);
+    for (size_t i = 0; i < r->rules.n; i++)
+        r->rules.list[i].right = TOKEN_READ;
+    assert_int_equal(permit_call(r, &at), QE_ACCES);
+    assert_int_equal(permit_call(r, &old), QE_ACCES);
+    assert_int_equal(change(r, (Qfr__Change){0}), QE_ACCES);
+    assert_int_equal(list(r, QFR__LIST__PURPOSE__COMPARE, 0, "logs"), QE_ACCES);
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+        assert_int_equal(permit_read_file(r, files[i]), QE_ACCES);
+}
+
+static void a_change_needs_a_base_that_the_token_may_see(void **state)
+{
+    Qfr__Change x = {0};
+    const Qfr__Request call = {.kind_case = QFR__REQUEST__KIND_CHANGE, .change = &x};
+
+    assert_int_equal(permit_call(*state, &call), QE_INVAL);
+    x.base_revision = SINCE - 1;
+    assert_int_equal(permit_call(*state, &call), QE_STALE);
+}
+
+static void assert_filtered(struct request *r, int (*filter)(struct request *), const char *text,
+                            const char *wanted)
+{
+    assert_int_equal(buf_printf(&r->content, "%s", text), 0);
+    assert_int_equal(filter(r), 0);
+    assert_string_equal(buf_cstr(&r->content), wanted);
+    buf_fini(&r->content);
+}
+
+static void control_files_show_only_what_concerns_the_token(void **state)
+{
+    assert_filtered(*state, filter_status, "leader: 1\nrevision: 20\ncompacted: 9\n",
+                    "revision: 20\ncompacted: 10\n");
+    assert_filtered(*state, filter_status, "compacted: 11\n", "compacted: 11\n");
+    assert_filtered(*state, filter_tokens,
+                    "a\t\t\t\t\twrite logs\tread hosts\n"
+                    "b\t\t\t\t\tread db\tread apps\n",
+                    "b\t\t\t\t\tread apps\n");
+    assert_filtered(*state, filter_followers, "2\thost\n1\th\t\t\tn\tok\thosts/web1\n", "2\t?\n");
+    assert_filtered(*state, filter_followers,
+                    "1\th\t\t\tn\tok\tdb\t\t\t\t\t\twhy\tdb/l%0Alogs/l%0A\n",
+                    "1\th\t\t\tn\tok\tlogs/l\t\t\t\t\t\t\tlogs/l%0A\n");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -172,6 +249,10 @@ int main(void)
         TEST(revisions_before_since_are_refused),
         TEST(an_entry_gives_no_further_rights),
         TEST(a_backup_and_other_control_files_are_refused),
+        TEST(hurried_revisions_need_a_new_token_and_the_right_to_read),
+        TEST(a_request_without_a_path_needs_its_right_too),
+        TEST(a_change_needs_a_base_that_the_token_may_see),
+        TEST(control_files_show_only_what_concerns_the_token),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

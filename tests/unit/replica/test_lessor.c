@@ -602,6 +602,56 @@ static void none_ends_early(void **state)
     }
 }
 
+static void a_request_for_a_lock_never_shortens_a_session(void **state)
+{
+    (void)state;
+    lessor_begin(&l, now);
+    session(3);
+    assert_true(lessor_session(&l, 3, 60 * SEC, now));
+    session(3);
+    ends_at(3, now + 66 * SEC);
+    session(3);
+    ends_at(3, now + 11 * SEC);
+    assert_true(lessor_session(&l, 3, SEC, now));
+    ends_at(3, now + 11 * SEC);
+}
+
+static void the_longest_former_session_ttl_counts_for_a_new_session(void **state)
+{
+    (void)state;
+    lessor_begin(&l, now);
+    lessor_set_session_ttl(&l, 5 * SEC, now);
+    lessor_set_session_ttl(&l, SEC, now);
+    now += 11 * SEC - 1;
+    session(3);
+    ends_at(3, now + 11 * SEC);
+}
+
+static void a_lapse_that_fails_is_proposed_again(void **state)
+{
+    (void)state;
+    lessor_begin(&l, now);
+    session(3);
+    now += 11 * SEC;
+    assert_int_equal(propose(), 3);
+    session(3);
+    lessor_over(&l, true, 3, LESSOR_FAILED, now);
+    assert_false(lessor_session(&l, 3, 10 * SEC, now));
+    ends_at(3, now + SEC);
+}
+
+static void a_late_checkpoint_does_not_renew(void **state)
+{
+    (void)state;
+    lessor_begin(&l, now);
+    grant(7, 60 * MIN);
+    now += 11 * MIN;
+    tell(STORE_LIFE_LEASE, 7, 60 * MIN, 50 * MIN, false);
+    ends_at(7, now + 49 * MIN);
+    assert_int_equal(lessor_points(&l, now), 0);
+    assert_int_equal(lessor_left(&l, 7, now + 1), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(int argc, char **argv)
@@ -620,6 +670,10 @@ int main(int argc, char **argv)
         TEST(a_new_ttl_may_come_with_the_time_that_is_left),
         TEST(a_renewal_after_a_checkpoint_waits_for_another), TEST(a_renewal_while_a_checkpoint_is_under_way_waits),
         TEST(a_lease_that_goes_leaves_no_wish), TEST(none_ends_early),
+        TEST(a_request_for_a_lock_never_shortens_a_session),
+        TEST(the_longest_former_session_ttl_counts_for_a_new_session),
+        TEST(a_lapse_that_fails_is_proposed_again),
+        TEST(a_late_checkpoint_does_not_renew),
     };
 
     if (argc > 1)

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include <cmocka.h>
+#include <unistd.h>
 
 #include "replica/member.h"
 #include "replica/tokens/server.h"
@@ -27,6 +28,8 @@ static struct token_server server;
 static uint64_t directory;
 static EVP_PKEY *keys[SECRETS], *shown_key;
 static int64_t now_ns;
+static int64_t told_expiry_s;
+static bool is_fresh;
 
 static int64_t read_clock(void *data)
 {
@@ -60,6 +63,23 @@ void __wrap_tell_used(struct token_server *ts, const char *name)
 }
 
 void __wrap_visitor_send(struct token_server *ts, struct visitor *v, const Qfp__Answer *answer)
+{
+    if (answer->kind_case == QFP__ANSWER__KIND_WELCOME)
+        told_expiry_s = answer->welcome->until_s;
+}
+
+void __wrap_visitor_end(struct token_server *ts, struct visitor *v)
+{
+    v->stage = VISITOR_GONE;
+    active_token_leave(ts, v);
+}
+
+bool __wrap_replica_fresh(struct replica *r)
+{
+    return is_fresh;
+}
+
+void __wrap_replica_barrier(struct replica *r, struct replica_request *req)
 {
 }
 
@@ -108,6 +128,7 @@ static int setup(void **state)
         .r = &member, .lock = PTHREAD_MUTEX_INITIALIZER, .views.reader = kit.r};
     write_token("until 2040-01-02");
     now_ns = GRACE_END_S * SECOND - 1;
+    is_fresh = true;
     clock_set(&fake);
     return 0;
 }
@@ -209,6 +230,135 @@ static void an_open_connection_ends_when_its_token_changes(void **state)
     active_token_leave(&server, &connection);
 }
 
+static void the_earliest_expiry_counts_and_is_told(void **state)
+{
+    (void)state;
+    write_token("until 2041-01-01\nuntil 2040-01-02\nuntil 2042-01-01");
+    assert_true(accepts(CURRENT));
+    assert_int_equal(told_expiry_s, EXPIRY_S);
+    assert_true(accepts(PREVIOUS));
+    assert_int_equal(told_expiry_s, GRACE_END_S);
+}
+
+static void a_token_with_a_bad_line_grants_nothing(void **state)
+{
+    static const char *const lines[] = {
+        "until",
+        "until 2041-01-01x",
+        "until 2041-01-01T00:00:00Zx",
+        "until 1970-01-01",
+        "untl 2041-01-01",
+        "since",
+        "since 1x",
+        "read /",
+        "read a/../b",
+        "read .etcd-users",
+        "backup app",
+        "#!proof 1",
+        "#!previous 2041-01-01",
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+        write_token(lines[i]);
+        if (accepts(CURRENT))
+            fail_msg("\"%s\" is accepted", lines[i]);
+    }
+}
+
+static struct visitor follower;
+
+static bool outlasts_round(void)
+{
+    server.visitors = &follower;
+    server.n_visitors = 1;
+    token_server_round(&server);
+    return follower.stage == VISITOR_SERVED;
+}
+
+static void start_follower(enum secret secret)
+{
+    server.rev = kit_glance(&kit).rev;
+    connect_with(secret, &follower);
+    follower.heard_ns = now_ns;
+    assert_true(outlasts_round());
+}
+
+static void a_connection_ends_with_its_grace_period_or_after_a_silent_hour(void **state)
+{
+    (void)state;
+    start_follower(PREVIOUS);
+    now_ns++;
+    assert_false(outlasts_round());
+    start_follower(CURRENT);
+    now_ns += 3600 * SECOND;
+    assert_true(outlasts_round());
+    now_ns++;
+    assert_false(outlasts_round());
+}
+
+static void a_connection_ends_if_its_member_cannot_learn_of_revocations(void **state)
+{
+    (void)state;
+    start_follower(CURRENT);
+    is_fresh = false;
+    now_ns += 2 * SECOND;
+    assert_true(outlasts_round());
+    server.barrier.err = QE_TIMEDOUT;
+    server.barrier.done(&server.barrier);
+    assert_int_equal(follower.stage, VISITOR_GONE);
+}
+
+static void set_rights(uint64_t ino, uint32_t uid, uint32_t mode)
+{
+    const struct store_op op = {.kind = STORE_OP_SETATTR,
+                                .ino = ino,
+                                .valid = STORE_ATTR_UID | STORE_ATTR_MODE,
+                                .uid = uid,
+                                .mode = mode};
+
+    assert_int_equal(kit_op(&kit, &op), 0);
+}
+
+static void a_token_ends_when_another_user_could_change_it(void **state)
+{
+    const uint64_t inodes[] = {directory, kit_lookup(&kit, STORE_HEAD, directory, "ci")};
+    const struct {
+        uint32_t uid, mode;
+    } rows[] = {{0, 0720}, {0, 0702}, {geteuid() + 1, 0700}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof inodes / sizeof *inodes; i++) {
+        for (size_t j = 0; j < sizeof rows / sizeof *rows; j++) {
+            start_follower(CURRENT);
+            set_rights(inodes[i], rows[j].uid, rows[j].mode);
+            assert_false(outlasts_round());
+            assert_false(accepts(CURRENT));
+            set_rights(inodes[i], 0, 0700);
+        }
+    }
+}
+
+static void assert_rename_revokes(uint64_t parent, const char *name)
+{
+    start_follower(CURRENT);
+    assert_int_equal(kit_rename(&kit, parent, name, STORE_ROOT_INO, "away", 0), 0);
+    assert_false(outlasts_round());
+    assert_int_equal(kit_rename(&kit, STORE_ROOT_INO, "away", parent, name, 0), 0);
+}
+
+static void a_token_ends_by_a_rename_and_by_a_compacted_removal(void **state)
+{
+    (void)state;
+    assert_rename_revokes(directory, "ci");
+    assert_rename_revokes(STORE_ROOT_INO, STORE_PARTS);
+    start_follower(CURRENT);
+    assert_int_equal(kit_unlink(&kit, directory, "ci"), 0);
+    assert_int_equal(kit_mkdir(&kit, STORE_ROOT_INO, "later"), 0);
+    assert_int_equal(kit_compact(&kit, kit_glance(&kit).rev), 0);
+    assert_false(outlasts_round());
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(int argc, char **argv)
@@ -219,6 +369,12 @@ int main(int argc, char **argv)
         TEST(no_grace_period_outlasts_the_token),
         TEST(an_open_connection_ends_at_the_expiry),
         TEST(an_open_connection_ends_when_its_token_changes),
+        TEST(the_earliest_expiry_counts_and_is_told),
+        TEST(a_token_with_a_bad_line_grants_nothing),
+        TEST(a_connection_ends_with_its_grace_period_or_after_a_silent_hour),
+        TEST(a_connection_ends_if_its_member_cannot_learn_of_revocations),
+        TEST(a_token_ends_when_another_user_could_change_it),
+        TEST(a_token_ends_by_a_rename_and_by_a_compacted_removal),
     };
 
     if (argc > 1)

@@ -238,6 +238,93 @@ static void below_level_7_no_reader_is_confined(void **state)
         0);
 }
 
+static void attach(struct world *w, uint64_t ino, uint64_t lease)
+{
+    const struct store_op op = {
+        .kind = STORE_OP_SETATTR, .ino = ino, .valid = STORE_ATTR_LEASE, .lease = lease};
+
+    assert_int_equal(kit_op(w->k, &op), 0);
+}
+
+static void each_file_of_a_lease_has_to_be_inside(void **state)
+{
+    struct world w = {.k = *state};
+    struct store_op op = {
+        .kind = STORE_OP_LEASE, .flags = STORE_LEASE_TTL, .rev = STORE_LEASE_TTL_MIN};
+
+    plant(&w);
+    assert_int_equal(join(&w, CONFINED, "in\nd\n"), 0);
+    op.ino = w.lease;
+    assert_int_equal(say(&w, &op, 1), 0);
+    attach(&w, note(&w, kit_put(w.k, STORE_ROOT_INO, "later", "")), w.lease);
+    attach(&w, note(&w, kit_put(w.k, w.in, "last", "")), w.lease);
+    assert_int_equal(say(&w, &op, 1), QE_CONFINED);
+}
+
+static void a_confined_reader_grants_leases_and_gives_its_locks_back(void **state)
+{
+    struct world w = {.k = *state};
+    const struct store_op grant = {.kind = STORE_OP_LEASE,
+                                   .flags = STORE_LEASE_GRANT,
+                                   .name = B("own"),
+                                   .rev = STORE_LEASE_TTL_MIN};
+    struct store_op lock = {
+        .kind = STORE_OP_LOCK, .flags = STORE_LOCK_NAMED, .name = B("a"), .owner = 1, .request = 1};
+
+    plant(&w);
+    assert_int_equal(join(&w, CONFINED, ".quorum/locks\n"), 0);
+    assert_int_equal(say(&w, &grant, 1), 0);
+    assert_int_equal(say(&w, &lock, 1), 0);
+    assert_int_equal(say(&w,
+                         &(struct store_op){.kind = STORE_OP_PROCLAIM,
+                                            .name = lock.name,
+                                            .owner = 1,
+                                            .rev = w.k->res.rev,
+                                            .bytes = B("v")},
+                         1),
+                     0);
+    lock.kind = STORE_OP_UNLOCK;
+    assert_int_equal(say(&w, &lock, 1), 0);
+    assert_int_equal(say(&w, &(struct store_op){.kind = STORE_OP_SESSION_END, .ino = w.session}, 1),
+                     0);
+}
+
+static void a_very_deep_directory_and_attributes_outside_are_refused(void **state)
+{
+    static const char *const bad_lists[] = {"\nin\n", "in", "in\n\n"};
+    struct world w = {.k = *state};
+    char name[STORE_NAME_MAX + 1] = "";
+    struct store_op op = {.kind = STORE_OP_REMOVEXATTR, .ino = STORE_ROOT_INO, .name = B("user.a")};
+
+    plant(&w);
+    for (size_t i = 0; i < sizeof bad_lists / sizeof *bad_lists; i++)
+        assert_int_equal(join(&w, CONFINED, bad_lists[i]), QE_INVAL);
+    assert_int_equal(join(&w, CONFINED, "in\n"), 0);
+    assert_int_equal(say(&w, &op, 1), QE_CONFINED);
+    memset(name, 'x', STORE_NAME_MAX);
+    for (int depth = 0; depth < 40; depth++)
+        op.ino = note(&w, kit_mkdir(w.k, op.ino, name));
+    assert_int_equal(say(&w, &op, 1), QE_CONFINED);
+}
+
+static void a_reader_without_paths_changes_no_token_in_any_way(void **state)
+{
+    struct world w = {.k = *state};
+
+    plant(&w);
+    assert_int_equal(join(&w, STORE_INVITE_READER, ""), 0);
+    for (enum store_op_kind kind = STORE_OP_COMMIT; kind <= STORE_OP_REMOVEXATTR; kind++) {
+        const struct store_op op = {.kind = kind,
+                                    .ino = w.inos[2],
+                                    .parent = w.inos[1],
+                                    .name = B("f"),
+                                    .parent2 = w.in,
+                                    .name2 = B("g")};
+
+        assert_int_equal(say(&w, &op, 1), QE_CONFINED);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -247,6 +334,13 @@ int main(void)
                                         kit_teardown),
         cmocka_unit_test_setup_teardown(no_reader_changes_the_lines, setup, kit_teardown),
         cmocka_unit_test_setup_teardown(below_level_7_no_reader_is_confined, setup_at_6,
+                                        kit_teardown),
+        cmocka_unit_test_setup_teardown(each_file_of_a_lease_has_to_be_inside, setup, kit_teardown),
+        cmocka_unit_test_setup_teardown(a_confined_reader_grants_leases_and_gives_its_locks_back,
+                                        setup, kit_teardown),
+        cmocka_unit_test_setup_teardown(a_very_deep_directory_and_attributes_outside_are_refused,
+                                        setup, kit_teardown),
+        cmocka_unit_test_setup_teardown(a_reader_without_paths_changes_no_token_in_any_way, setup,
                                         kit_teardown),
     };
 

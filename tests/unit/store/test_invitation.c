@@ -134,6 +134,21 @@ static void an_open_cluster_asks_for_none(void **state)
                      0);
 }
 
+static void it_ends_at_its_exact_time_and_is_remembered_for_a_day(void **state)
+{
+    struct kit *k = *state;
+    const int64_t end_ns = k->time_ns + HOUR;
+
+    assert_int_equal(invite(k, 1, 2, HOUR), 0);
+    k->time_ns = end_ns - 1;
+    assert_int_equal(come(k, 5, 1), 0);
+    k->time_ns = end_ns;
+    assert_int_equal(come(k, 6, 1), QE_STALE);
+    k->time_ns = end_ns + 24 * HOUR;
+    assert_int_equal(invite(k, 2, 1, HOUR), 0);
+    assert_int_equal(come(k, 6, 1), QE_STALE);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, kit_teardown)
 
 int main(void)
@@ -145,6 +160,7 @@ int main(void)
         TEST(it_can_be_taken_back),
         TEST(root_alone_invites),
         KIT_TEST(an_open_cluster_asks_for_none),
+        TEST(it_ends_at_its_exact_time_and_is_remembered_for_a_day),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -327,6 +327,8 @@ static void what_comes_late_does_nothing(void **state)
     assert_int_equal(expire_seen(k, id, TERM + 1, k->index), QE_STALE);
     assert_int_equal(checkpoint(k, id, 5 * S, TERM + 1, k->index), QE_STALE);
     assert_int_equal(set_ttl(k, id, 600 * S), 0);
+    assert_int_equal(expire_seen(k, id, TERM, k->index - 1), QE_STALE);
+    assert_int_equal(expire_seen(k, id, TERM - 1, k->index), QE_STALE);
     assert_int_equal(expire_seen(k, id, TERM, seen), QE_STALE);
     assert_int_equal(checkpoint(k, id, 5 * S, TERM, seen), 0);
     lives_are(k, "%s", "");

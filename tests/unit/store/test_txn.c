@@ -332,6 +332,56 @@ static void a_directory_that_changes_between_two_new_files_is_looked_at_again(vo
     assert_int_equal(attr.mtime_ns, attr.ctime_ns);
 }
 
+static void a_failed_command_tells_no_change_and_spares_its_neighbours(void **state)
+{
+    struct kit *k = *state;
+    static const char *const names[] = {"before", "undone", "before", "after"};
+    const int64_t rev = kit_glance(k).rev;
+    struct store_op ops[4];
+    struct store_command cmds[3];
+
+    for (size_t i = 0; i < 4; i++)
+        ops[i] = (struct store_op){.kind = STORE_OP_MKDIR, .parent = ROOT, .name = kit_str(names[i]), .new_ino = kit_ino(k, STORE_DIR)};
+    cmds[0] = kit_command(k, &ops[0], 1);
+    cmds[1] = kit_command(k, &ops[1], 2);
+    cmds[2] = kit_command(k, &ops[3], 1);
+    assert_int_equal(kit_apply(k, cmds, 3), 0);
+    kit_assert_list(k, STORE_HEAD, ROOT, "after before");
+    assert_int_equal(k->n_changes, 2);
+    assert_memory_equal(k->changes[0].name.data, "before", 6);
+    assert_memory_equal(k->changes[1].name.data, "after", 5);
+    assert_int_equal(k->changes[1].rev, rev + 2);
+}
+
+static void a_failure_in_an_early_part_ends_only_its_own_transaction(void **state)
+{
+    struct kit *k = *state;
+    const struct store_op bad = {.kind = STORE_OP_UNLINK, .parent = ROOT, .name = B("none")};
+
+    assert_int_equal(stage(k, 7, 0, &bad, 1, NULL, 0), 0);
+    assert_int_equal(stage_mkdir(k, 7, 1, "undone"), 0);
+    assert_int_equal(commit_staged(k, 7, 2), QE_NOENT);
+    assert_int_equal(stage_mkdir(k, 8, 0, "kept"), 0);
+    assert_int_equal(commit_staged(k, 7, 2), QE_STALE);
+    assert_int_equal(commit_staged(k, 8, 1), 0);
+    kit_assert_list(k, STORE_HEAD, ROOT, "kept");
+}
+
+static void a_condition_that_nearly_holds_fails(void **state)
+{
+    struct kit *k = *state;
+    const struct store_condition rows[] = {
+        {.kind = STORE_IF_VERSION, .name = B("f"), .compare = STORE_LT, .number = 1},
+        {.kind = STORE_IF_CONTENT, .name = B("f"), .bytes = B("on")},
+        {.kind = STORE_IF_CONTENT, .name = B("none"), .bytes = B("")},
+        {.kind = STORE_IF_LIST, .ino = kit_ino(k, STORE_DIR), .number = 1000},
+    };
+
+    assert_int_equal(kit_put(k, ROOT, "f", "one"), 0);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        assert_int_equal(put_if_one(k, rows[i]), QE_CANCELED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -348,6 +398,9 @@ int main(void)
         KIT_TEST(only_operations_of_the_tree_can_be_staged),
         KIT_TEST(too_much_is_refused),
         KIT_TEST(the_end_of_a_session_forgets_its_parts),
+        KIT_TEST(a_failed_command_tells_no_change_and_spares_its_neighbours),
+        KIT_TEST(a_failure_in_an_early_part_ends_only_its_own_transaction),
+        KIT_TEST(a_condition_that_nearly_holds_fails),
     };
 
     return cmocka_run_group_tests_name("store/txn", tests, NULL, NULL);

@@ -1,0 +1,257 @@
+/* Until when a member believes in its locks, and when it renews leases. The clock and the leader
+ * are fakes. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <string.h>
+
+#include "replica/member.h"
+#include "store/base/clock.h"
+#include "store/base/units.h"
+
+enum { SESSION = 5, LEASE = 7, UNANSWERED = 1 };
+
+static const int64_t TTL_NS = 10 * SECOND;
+
+static struct replica member;
+static int64_t now_ns;
+static uint64_t last_question;
+static size_t n_renewals, n_losses, n_lapses;
+
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wmissing-prototypes"
+#pragma GCC diagnostic ignored "-Wunused-parameter"
+void __wrap_loop_wake(struct replica *r)
+{
+}
+
+bool __wrap_replica_alone(struct replica *r)
+{
+    return false;
+}
+
+void __wrap_store_glance(struct store *s, struct store_glance *out)
+{
+    *out = (struct store_glance){.session_ttl_ns = TTL_NS};
+}
+
+void __wrap_submit_internal(struct replica *r, struct replica_request *req,
+                            const struct store_command *cmd)
+{
+    n_lapses++;
+}
+
+static int64_t read_clock(void *data)
+{
+    return now_ns;
+}
+
+static uint64_t read_term(struct replica *r)
+{
+    return 1;
+}
+
+static bool note_question(struct replica *r, Qfs__KeepAlive *m)
+{
+    last_question = m->id;
+    n_renewals += m->n_renew;
+    return true;
+}
+
+static void count_loss(void *data)
+{
+    n_losses++;
+}
+
+static void note_result(struct replica_request *req, int err, int64_t rev, uint64_t ino)
+{
+    *(int *)req->data = err;
+}
+#pragma GCC diagnostic pop
+
+/* Returns the id of the newest question. */
+static uint64_t pass(int64_t ns)
+{
+    now_ns += ns;
+    keepalive_beat(&member, now_ns);
+    return last_question;
+}
+
+static void confirm(uint64_t question, uint64_t applied)
+{
+    const Qfs__KeepAliveAnswer answer = {.id = question,
+                                         .session = true,
+                                         .applied = applied,
+                                         .n_renewed = 1,
+                                         .renewed = &(uint64_t){LEASE}};
+
+    keepalive_answered(&member, &answer);
+}
+
+static void assert_holds_for(int64_t ns)
+{
+    now_ns += ns - 1;
+    assert_true(replica_session_holds(&member));
+    now_ns++;
+    assert_false(replica_session_holds(&member));
+}
+
+static int setup(void **state)
+{
+    static const struct clock_source fake = {read_clock, read_clock, NULL};
+    static const struct upstream leader = {.term = read_term, .keep_alive = note_question};
+
+    (void)state;
+    memset(&member, 0, sizeof member);
+    member.up = &leader;
+    member.submit.leader = 1;
+    member.opt.lapsed = count_loss;
+    member.opt.timeout_ms = 3000;
+    member.lessor.session_ttl_ns = TTL_NS;
+    pthread_mutex_init(&member.keepalive.lock, NULL);
+    now_ns = 1000 * SECOND;
+    n_renewals = n_losses = n_lapses = 0;
+    clock_set(&fake);
+    keepalive_session(&member, SESSION, now_ns - SECOND);
+    return keepalive_open(&member);
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    keepalive_fini(&member);
+    lessor_fini(&member.lessor);
+    clock_set(NULL);
+    return 0;
+}
+
+static void a_session_counts_from_when_its_newest_keepalive_was_sent(void **state)
+{
+    const uint64_t first = pass(0), second = pass(TTL_NS / 5);
+
+    (void)state;
+    now_ns += SECOND;
+    confirm(second, 0);
+    confirm(first, 0);
+    assert_holds_for(TTL_NS - SECOND);
+}
+
+static void a_refusal_or_a_forgotten_question_extends_no_session(void **state)
+{
+    const uint64_t first = pass(0);
+
+    (void)state;
+    keepalive_answered(&member, &(Qfs__KeepAliveAnswer){.id = first});
+    for (uint64_t i = 1; i <= KEEPALIVE_SENT; i++) {
+        member.submit.leader++;
+        assert_int_equal(pass(0), first + i);
+    }
+    confirm(first, 0);
+    assert_holds_for(TTL_NS - SECOND);
+}
+
+static void a_lost_session_needs_its_lapse_a_new_answer_and_the_leaders_state(void **state)
+{
+    struct replica_request *lapse = &member.keepalive.lapse;
+    const uint64_t early = pass(TTL_NS / 2);
+
+    (void)state;
+    now_ns += TTL_NS / 2;
+    confirm(early, 0);
+    assert_int_equal(n_losses, 1);
+    lapse->cb(lapse, QE_TIMEDOUT, 0, 0);
+    confirm(pass(0), 0);
+    assert_int_equal(n_lapses, 2);
+    assert_false(replica_session_holds(&member));
+    lapse->cb(lapse, 0, 0, 0);
+    confirm(last_question, 0);
+    confirm(pass(0), 9);
+    member.applier.applied = 8;
+    pass(0);
+    assert_false(replica_session_holds(&member));
+    member.applier.applied = 9;
+    pass(0);
+    assert_holds_for(TTL_NS);
+}
+
+static void a_session_that_the_store_has_ended_is_lost_for_good(void **state)
+{
+    struct store_life_event end = {.kind = STORE_LIFE_SESSION_GONE, .id = SESSION + 1};
+
+    (void)state;
+    keepalive_news(&member, &end);
+    assert_true(replica_session_holds(&member));
+    end.id = SESSION;
+    keepalive_news(&member, &end);
+    confirm(pass(0), 0);
+    assert_false(replica_session_holds(&member));
+    assert_int_equal(n_losses, 1);
+}
+
+static void a_lease_is_renewed_each_third_of_its_ttl_until_nobody_keeps_it(void **state)
+{
+    const struct store_life_event ttl = {
+        .kind = STORE_LIFE_LEASE, .id = LEASE, .ttl_ns = 3 * SECOND};
+
+    (void)state;
+    assert_int_equal(lessor_take(&member.lessor, &ttl, now_ns), 0);
+    assert_int_equal(replica_lease_keep(&member, LEASE, true), 0);
+    assert_int_equal(replica_lease_keep(&member, LEASE, true), 0);
+    confirm(pass(0), 0);
+    assert_int_equal(replica_lease_keep(&member, LEASE, false), 0);
+    pass(SECOND - 1);
+    assert_int_equal(n_renewals, 1);
+    /* The store may still refuse this end. */
+    keepalive_answered(
+        &member, &(Qfs__KeepAliveAnswer){.id = pass(1), .n_gone = 1, .gone = &(uint64_t){LEASE}});
+    keepalive_news(&member, &ttl);
+    pass(0);
+    assert_int_equal(n_renewals, 3);
+    assert_int_equal(replica_lease_keep(&member, LEASE, false), 0);
+    pass(SECOND);
+    assert_int_equal(n_renewals, 3);
+}
+
+static void a_renewal_takes_no_earlier_answer_and_fails_with_its_cause(void **state)
+{
+    int result = UNANSWERED;
+    struct replica_request renewal = {.cb = note_result, .data = &result};
+    const uint64_t earlier = pass(0);
+
+    (void)state;
+    replica_lease_renew(&member, &renewal, LEASE);
+    confirm(earlier, 0);
+    pass(0);
+    confirm(earlier, 0);
+    assert_int_equal(result, UNANSWERED);
+    pass(4 * SECOND);
+    assert_int_equal(result, QE_TIMEDOUT);
+    replica_lease_renew(&member, &renewal, LEASE);
+    keepalive_news(&member, &(struct store_life_event){.kind = STORE_LIFE_LEASE_GONE, .id = LEASE});
+    assert_int_equal(result, QE_NOENT);
+    member.submit.read_only = true;
+    replica_lease_renew(&member, &renewal, LEASE);
+    assert_int_equal(result, QE_ROFS);
+    assert_int_equal(replica_lease_keep(&member, LEASE, true), QE_ROFS);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_session_counts_from_when_its_newest_keepalive_was_sent),
+        TEST(a_refusal_or_a_forgotten_question_extends_no_session),
+        TEST(a_lost_session_needs_its_lapse_a_new_answer_and_the_leaders_state),
+        TEST(a_session_that_the_store_has_ended_is_lost_for_good),
+        TEST(a_lease_is_renewed_each_third_of_its_ttl_until_nobody_keeps_it),
+        TEST(a_renewal_takes_no_earlier_answer_and_fails_with_its_cause),
+    };
+
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
