@@ -36,6 +36,11 @@ entries() { find . -mindepth 1 | wc -l; }
 
 @test "an observer hears of each leader and of what it proclaims" { keys elections; }
 
+@test "only its owner and root use a lease" { keys lease_of_another; }
+@test "a watcher gets no event that it filters out, or that is before its start" { keys watch_options; }
+@test "no two watchers of a stream have one id, and none has an empty range" { keys watch_ids; }
+@test "a waiter that has gone, or has lost its lease, gets no lock" { keys waiters_that_leave; }
+@test "a leader's calls from an earlier term do nothing, and its key keeps its lease" { keys earlier_term; }
 @test "Unlock hands a lock to the caller that waits" { keys unlock; }
 
 @test "a canceled watcher gets no more events, and the others of its stream do" { keys cancel; }

@@ -374,6 +374,49 @@ def hidden_keys_of_lease() -> None:
     expect("the keys", keys, [b64(PREFIX + "a")])
 
 
+def lease_of_another() -> None:
+    os.chown(".", 65534, 65534)
+    lease = {"ID": call("lease/grant", {"TTL": 1000})["ID"]}
+    requests: dict[str, Message] = {
+        "lease/keepalive": lease,
+        "lease/revoke": lease,
+        "lease/timetolive": {**lease, "keys": True},
+        "kv/put": {"key": b64(PREFIX + "a"), "lease": lease["ID"]},
+        "lock/lock": {"name": b64(PREFIX + "l"), "lease": lease["ID"]},
+    }
+    with as_nobody():
+        for path, request in requests.items():
+            expect(f"{path} is denied", b"permission denied" in send(path, request).read(), True)
+        expect("its TTL", call("lease/timetolive", lease)["grantedTTL"], "1000")
+        own = {"ID": call("lease/grant", {"TTL": 1000})["ID"]}
+        expect("a renewal of its own", call("lease/keepalive", own)["result"]["TTL"], "1000")
+    for each in lease, own:
+        call("lease/revoke", each)
+        expect("a late renewal", call("lease/keepalive", each)["result"].get("TTL"), None)
+        expect("the time that is left", call("lease/timetolive", each)["TTL"], "-1")
+
+
+def watch_options() -> None:
+    first = put(["a"])
+    deletes, puts = Watch(filters=["NOPUT"]), Watch(filters=["NODELETE"])
+    future = Watch(start_revision=first + 3)
+    events = [
+        (put(["a"]), "PUT", "a"),
+        (revision(call("kv/deleterange", ALL)), "DELETE", "a"),
+        (put(["b"]), "PUT", "b"),
+    ]
+    expect("without puts", deletes.events(1), [events[1]])
+    expect("without deletes", puts.events(2), [events[0], events[2]])
+    later = [event for event in events if event[0] >= first + 3]
+    expect("from a future revision", future.events(len(later)), later)
+
+
+def watch_ids() -> None:
+    options: list[Message] = [{"watch_id": 1}, {"watch_id": 1}, {}, {"range_end": b64("/")}]
+    watch = Watch(*({"create_request": {**ALL, **option}} for option in options))
+    expect("the ids", [watch.next()["watch_id"] for _ in options], ["1", "-1", "2", "-1"])
+
+
 def elections() -> None:
     name = b64(PREFIX + "e")
     leases = [call("lease/grant", {"TTL": 1000})["ID"] for _ in range(2)]
@@ -403,6 +446,46 @@ def unlock() -> None:
         released = revision(call("lock/unlock", {"key": held["key"]}))
         expect("the next holder", name_of(waiter.result()), queued)
         expect("it comes after the first", revision(waiter.result()), released)
+
+
+def waiters_that_leave() -> None:
+    lock = {"name": b64(PREFIX + "l")}
+    holder, gone, revoked = [call("lease/grant", {"TTL": 1000})["ID"] for _ in range(3)]
+    call("lock/lock", {**lock, "lease": holder})
+    watch = Watch()
+
+    def wait_with(lease: str) -> http.client.HTTPConnection:
+        connection = http.client.HTTPConnection(os.environ["ETCD"], timeout=100)
+        connection.request("POST", "/v3/lock/lock", json.dumps({**lock, "lease": lease}))
+        expect("a waiter's key", watch.events(1)[0][1], "PUT")
+        return connection
+
+    wait_with(gone).close()
+    expect("after its client has gone", watch.events(1)[0][1], "DELETE")
+    waiter = wait_with(revoked)
+    for lease in gone, revoked, holder:
+        call("lease/revoke", {"ID": lease})
+    expect("a waiter without its lease fails", "error" in json.load(waiter.getresponse()), True)
+
+
+def earlier_term() -> None:
+    name = {"name": b64(PREFIX + "e")}
+    lease = call("lease/grant", {"TTL": 1000})["ID"]
+
+    def campaign(value: str) -> Message:
+        answer = call("election/campaign", {**name, "lease": lease, "value": b64(value)})
+        return {"leader": answer["leader"]}
+
+    first = campaign("one")
+    call("election/resign", first)
+    second = campaign("two")
+    expect("the leader campaigns again", campaign("three"), second)
+    call("election/resign", first)
+    expect("a late value", b"not leader" in send("election/proclaim", first).read(), True)
+    expect("the value", call("election/leader", name)["kv"]["value"], b64("three"))
+    call("election/proclaim", second)
+    call("lease/revoke", {"ID": lease})
+    expect("keys after the lease", call("kv/range", ALL).get("kvs"), None)
 
 
 def cancel() -> None:

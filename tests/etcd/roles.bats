@@ -93,6 +93,7 @@ refuses() { has "$(as "$ROOT" "auth/$2" "$3")" "$1"; }
     refuses "invalid auth management" role/grant "\"name\":\"app\",\"perm\":{$(key b a)}"
     refuses "invalid auth management" user/delete '"name":"root"'
     refuses "invalid auth management" user/revoke '"name":"root","role":"root"'
+    refuses "invalid auth management" role/delete '"role":"root"'
     chmod 644 "$ROLES"
     refuses "others could read" role/add '"name":"new"'
     denied kv/range "$(key /app)"
@@ -135,6 +136,68 @@ refuses() { has "$(as "$ROOT" "auth/$2" "$3")" "$1"; }
     done
     allowed auth/user/get '"name":"ann"'
     denied auth/user/get '"name":"root"'
+}
+
+@test "each call needs its own kind of right, for its whole range" {
+    local name call
+    enable 'read /app/r/ /app/r0' 'write /app/w/ /app/w0' 'readwrite /app/one/'
+    denied kv/put "$(key /app/r/1)"
+    denied kv/range "$(key /app/w/1)"
+    denied kv/deleterange "$(key /app/w/ /app/x)"
+    denied kv/txn "\"compare\":[{$(key /app/r/ /app/s)},{$(key /app/r/1)}]"
+    for call in put delete_range; do
+        denied kv/txn "\"success\":[{\"request_$call\":{$(key /app/r/1)}},{\"request_range\":{$(key /app/r/1)}}]"
+    done
+    for name in /app/{r,w,one}; do
+        for call in lock/lock election/campaign; do denied $call "\"name\":\"$(b64 "$name")\""; done
+        for call in election/{resign,proclaim}; do denied "$call" "\"leader\":{\"key\":\"$(b64 "$name/1")\"}"; done
+    done
+    denied election/leader "\"name\":\"$(b64 /app/w)\""
+    allowed maintenance/alarm
+    denied maintenance/alarm '"action":"DEACTIVATE"'
+    allowed auth/role/get '"role":"app"'
+    denied auth/role/get '"role":"root"'
+}
+
+@test "the right to read the keys of a lease is not enough to use it" {
+    local call put
+    put="{\"request_put\":{$(key /app/a),\"lease\":11}},{\"request_put\":{$(key /app/b),\"lease\":12}}"
+    enable 'readwrite /app/ /app0' 'read /other'
+    allowed lease/grant '"ID":11,"TTL":3600'
+    by_root lease/grant '"ID":12,"TTL":3600'
+    by_root kv/put "$(key /other),\"lease\":12"
+    by_root kv/put "$(key /app/own),\"lease\":12"
+    allowed lease/timetolive '"ID":12,"keys":true'
+    allowed lease/leases
+    for call in lease/{keepalive,revoke}; do denied "$call" '"ID":12'; done
+    for call in lock/lock election/campaign; do denied $call "\"name\":\"$(b64 /app/l)\",\"lease\":12"; done
+    denied election/proclaim "\"leader\":{\"key\":\"$(b64 /app/own)\",\"lease\":12}"
+    denied kv/txn "\"success\":[$put]"
+    allowed lease/revoke '"ID":11'
+    by_root lease/revoke '"ID":12'
+}
+
+@test "each call that takes a right away does so at once" {
+    enable 'readwrite /app1' 'read /app2' 'write /app2'
+    by_root auth/role/grant "\"name\":\"app\",\"perm\":{\"permType\":\"READ\",$(key /app1)}"
+    denied kv/put "$(key /app1)"
+    by_root auth/role/revoke "\"role\":\"app\",$(key /app2)"
+    holds "$ROLES" 'app read /app1\n'
+    allowed kv/range "$(key /app1)"
+    by_root auth/user/revoke '"name":"ann","role":"app"'
+    denied kv/range "$(key /app1)"
+    by_root auth/role/revoke "\"role\":\"app\",$(key /app1)"
+    holds "$ROLES" 'app\n'
+    by_root auth/user/delete '"name":"ann"'
+    has "$(as "$ANN" kv/range "$(key /app1)")" 'invalid auth token'
+}
+
+@test "authentication needs a user root with all rights, and a user without a password gets none" {
+    has "$(post auth/enable '')" "root user does not exist"
+    (umask 077 && echo 'root:7:7:*' >"$USERS")
+    has "$(post auth/enable '')" "root user does not have root role"
+    post auth/user/changepw "{\"name\":\"root\",\"hashedPassword\":\"$(b64 "$HASH")\"}"
+    holds "$USERS" 'root:7:7:*\n'
 }
 
 # attach LEASE PREFIX N: root puts N keys with that lease.

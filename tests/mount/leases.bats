@@ -86,6 +86,35 @@ below() { (cd "$L/$1/keys" && find . -type f | sed 's/..//' | sort | paste -sd' 
     as_nobody "rmdir $L/n"
 }
 
+@test "a file below keys is opened only with the rights to the lease and to the file" {
+    chmod 777 .
+    mkdir "$L/r"
+    as_nobody "mkdir $L/n"
+    echo 1h | tee "$L"/{r,n}/ttl
+    echo 1 | tee "$L/r/keys/$t/attached" unreadable
+    chmod 666 attached
+    chmod 622 unreadable
+    fails_with 'not permitted' as_nobody "exec 9>> $L/r/keys/$t/attached"
+    same "what it may read" "$(as_nobody "cat $L/r/keys/$t/attached")" 1
+    fails_with 'Permission denied' as_nobody "exec 9<> $L/n/keys/$t/unreadable"
+    absent "$L/n/keys/$t/attached"
+    fails_with 'not permitted' chmod 700 "$L/r/keys/$t"
+}
+
+@test "in a sticky directory its owner and root attach any file, and nobody uses another's lease" {
+    as_nobody "mkdir $L/n"
+    mkdir "$L/r"
+    echo 1h | tee "$L"/{r,n}/ttl
+    chown 65534 . && chmod 1777 .
+    echo 1 | tee f g
+    chown 1234 f g && chmod 666 f g
+    as_nobody "setfattr -n user.quorum.lease -v n f"
+    setfattr -n user.quorum.lease -v n g
+    same attached "$(below n)" "$t/f $t/g"
+    as_nobody "exec 9> new; ! setfattr -n user.quorum.lease -v r new || exit 1; exec 9>&-"
+    same "attached to root's" "$(below r)" ''
+}
+
 @test "others cannot change the list" {
     fails_with 'No such file' mkdir "$L/a/b"
     mkdir "$L/a"

@@ -363,6 +363,31 @@ P
     wait_until 10 B open 3 "$D" wn
 }
 
+@test "neither another lock nor a shared one lets a process in" {
+    actor_start A
+    actor_start B
+    A open 3 "$D" r
+    A flock 3 s
+    B open 3 "$D-other" w
+    B fails EAGAIN open 4 "$D" wn
+    A fails EAGAIN open 4 "$D" wn
+}
+
+@test "a repeated flock does not hand the lock to a waiter" {
+    local token
+    actor_start A
+    A open 3 "$D" r
+    A flock 3 x
+    token=$(fact "$D" token)
+    campaign B
+    wait_until 60 has_waiters 1
+    A flock 3 x
+    same token "$(fact "$D" token)" "$token"
+    touch "$S/B.end"
+    A close 3
+    wait "${started[0]}"
+}
+
 @test "flock(1) runs a command under it, waits, and gives up when told to" {
     actor_start A
     A open 3 "$D" w

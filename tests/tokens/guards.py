@@ -27,7 +27,11 @@ for (
     path
 ) in b"db/password db/none nginx/../db/password nginx2/f hosts/web70/f services/web7".split():
     expect(path, listed().get(TOP + path), OUTSIDE)
-for path in b"db", b"none", b"nginx/..":
+among_own: wire.Fields = [(1, TOP + p) for p in (b"nginx/conf", b"db/password", b"nginx/conf")]
+expect(b"among its own", listed().call(wire.GET, among_own), OUTSIDE)
+expect(b"no listing", wire.connect(LINE).get(TOP + b"nginx/conf"), (0, []))
+expect(b"no follower", wire.connect(LINE).ask(), (0, []))
+for path in b"db", b"none", b"nginx/..", b"services", b"services/web7":
     expect(path, wire.Connection(LINE).hello(TOP + path), OUTSIDE)
 for path in b"nginx/f", b"services/web70", b"services/web7/../../db/password":
     expect(path, listed().put(TOP + path), OUTSIDE)

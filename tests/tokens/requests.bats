@@ -16,6 +16,7 @@ check() { within 300 python3 -B "$BATS_TEST_DIRNAME/token_requests.py" "$1" "$M1
 
 @test "a token of 0.5.0 gains no right, and no token reads or writes other control files" { check rights; }
 @test "a token's files are not setuid, and its links stay inside" { check entries; }
+@test "the history of one path shows nothing old of a path that a token only reads" { check mixed_rights; }
 @test "a token gives no TTL to a file above its path" { check lease_above; }
 @test "publish leaves out the file of its token" {
     mkdir src && echo 2 >src/conf

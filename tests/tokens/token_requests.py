@@ -33,6 +33,20 @@ def lease_above() -> None:
     assert error == errno.EACCES, error
 
 
+def mixed_rights() -> None:
+    secret = MOUNT / NAME / "db/password"
+    paths = ["--history", TOP.decode(), "--read", f"{NAME}/db"]
+    client = wire.connect(wire.Line(quorumfs("token", "create", NAME, *paths)))
+    before, above = client.head(), NAME.encode()
+    for file in secret, HERE / "conf":
+        file.write_text("new")
+    assert b"db/password" in client.request(wire.list_text(above))[1]
+    log = wire.call_text(wire.LOG, [(1, above), (2, before), (3, client.head())])
+    for asked in wire.list_text(above, before), log:
+        answer = client.request(asked)[1]
+        assert b"nginx/conf" in answer and b"password" not in answer, answer
+
+
 def rights() -> None:
     os.setxattr(HERE / "conf", "user.note", b"private")
     paths = ["--only", TOP.decode(), "--write", TOP.decode()]
