@@ -94,6 +94,7 @@ add_library(qfs_fs STATIC
     cmd/follow/options.c
     cmd/follow/plain.c
     cmd/follow/plain_confirm.c
+    cmd/follow/plain_options.c
     cmd/follow/plain_plan.c
     cmd/follow/remote.c
     cmd/follow/shelf.c

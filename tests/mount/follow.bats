@@ -83,6 +83,24 @@ layout() { LC_ALL=C ls -A "$live" | sed -E 's/^\.\.[0-9]+\..{6}$/COPY/' | xargs;
     same "newer than the last load" "$(xargs <newer)" 'conf conf conf'
 }
 
+@test "a switch back has a second of its own, because Python's cache ignores fractions" {
+    local way note="stat -Lc %Y conf >>$S/seconds"
+    mkdir plain && echo 0 >plain/conf
+    fails_with 'the reload failed' quorumfs follow --once "$T" plain --plain --state state \
+        --reload "$note; date +%s >>$S/reloaded; grep 0 conf"
+    (($(head -1 reloaded) > $(head -1 seconds))) || fail "the wait came between the two reloads"
+    same "seconds with an original" "$(uniq seconds | wc -l)" 2
+    for way in '' --plain; do
+        live=$S/live$way
+        rm seconds
+        once --state state $way
+        echo more >>"$T/conf"
+        ends_with 137 '' once --state state $way --reload "$note; kill -9 \$PPID"
+        fails_with 'the reload failed' once --state state $way --reload "$note; ! cmp conf $T/conf"
+        same "seconds of two switches and their undoing" "$(uniq seconds | wc -l)" 4
+    done
+}
+
 @test "a link in PATH is followed anew, and one that leaves PATH draws a warning" {
     mkdir "$T"/v{1,2} && echo 1 >"$T/v1/conf" && echo 2 >"$T/v2/conf" && ln -s v1 "$T/current"
     ln -s conf "$T/v2/inside" && ln -s ../conf "$T/v2/outside"

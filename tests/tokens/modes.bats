@@ -119,6 +119,58 @@ once() { quorumfs follow --once --state state "$tree" "$@"; }
     same 'modes that were loaded' "$(xargs <loaded)" '600 400 600 640 660'
 }
 
+@test "a restart with other options whose reload fails puts the old permissions back" {
+    refused() { # refused PERMISSIONS OPTION...
+        fails_with 'the reload failed' once etc --plain --reload false "${@:2}"
+        same "after ${*:2}" "$(stat -c '%u:%g %a' etc/conf)" "$1"
+    }
+    chmod 700 "$tree"
+    chmod 755 etc
+    once etc --plain
+    refused '0:0 600' --mode 640
+    rm state/*/options # as release 0.6.0 leaves it
+    refused '0:0 600' --mode 640
+    once etc --plain --mode 640
+    refused '0:0 640'
+    chmod 755 "$tree"
+    once etc --plain --preserve
+    refused '0:0 640' --mode 600
+}
+
+@test "a new --owner is undone if its reload fails" {
+    once etc --plain --owner 5:6
+    fails_with 'the reload failed' once etc --plain --owner 7:8 --reload 'stat -c %u conf | grep 5'
+    same owner "$(stat -c %u:%g etc/conf)" 5:6
+}
+
+@test "a file that replaces a local link is compared with the link's target" {
+    mkdir -m 700 closed
+    mkdir other
+    install -m 600 -o 7 /dev/null key
+    install -m 644 /dev/null closed/key
+    echo 1 >"$tree/second"
+    ln -sf ../key etc/conf
+    ln -s "$PWD/closed/key" etc/second
+    once etc --plain --preserve
+    same files "$(stat -c '%u %a' etc/{conf,second} | xargs)" '7 600 0 600'
+    rm etc/conf
+    once etc --plain --preserve
+    same 'after a deletion' "$(stat -c '%u %a' etc/conf)" '7 600'
+    ln -s ../key other/conf
+    once other --plain 2>&1 | grep 'more users can read .*conf": its mode goes from 600 to 644'
+    same 'the targets' "$(cat key closed/key)" ''
+}
+
+@test "new parents let in those whom --dir-mode lets in, despite the umask" {
+    (
+        umask 077
+        once a/live --dir-mode 755 --reload "umask >$PWD/mask"
+        once b/live --dir-mode 750 --plain
+        once c/live --plain
+    )
+    same modes "$(stat -c %a a a/live b b/live c | xargs) $(<mask)" '755 755 751 750 700 0077'
+}
+
 @test "a mistyped variable draws a warning, and one that a command uses is only passed on" {
     printf '%s\n' FILEMODE=600 FILE_MOD=600 FILE_OWNR=nobody DIRMODE=700 PLAIN=yes PRESERVE=logs \
         "RELOAD='test \$PRESERVE = logs'" >unit.conf

@@ -52,6 +52,8 @@ def interrupt(usual_s: float) -> None:
         environment["QUORUMFS_FAILPOINTS"] = f"plain.rename=crash@{RNG.randrange(1, 5)}"
     with contextlib.suppress(subprocess.TimeoutExpired):
         limit_s = usual_s * RNG.uniform(0.3, 2)
+        if any(name.name == "..back" for name in names(Path("s"))):
+            limit_s += 1 - time.time() % 1  # the switch back waits for the next second
         subprocess.run([*FOLLOW, "--reload", "kill -9 $PPID"], env=environment, timeout=limit_s)
     for name, seen in state(OURS).items():
         is_file = seen[1] is not True and not name.name.startswith(".quorumfs-")

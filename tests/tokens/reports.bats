@@ -108,11 +108,19 @@ expire() { date -ud "$2" +'until %FT%TZ' >>"$M1/.quorum-parts/$1"; }
     follower b
     rollout_says '2 run it'
     kill -STOP "$(<"$QFS_ROOT/d1/lock")"
-    # A follower that gets the signal just before it begins to wait notices it only with the answer.
-    for job in "${jobs[@]}"; do wait_until 60 grep '^State:.S' "/proc/$job/status"; done
     kill "${jobs[@]}"
     wait "${jobs[@]}" || true
     kill -CONT "$(<"$QFS_ROOT/d1/lock")"
+    rollout_says 'nobody follows it'
+}
+
+# bats test_tags=slow
+@test "a follower that gets SIGTERM just before its wait departs without awaiting the answer" {
+    invite --only "$T/nginx"
+    follower a
+    rollout_says '1 runs it'
+    within 120 strace -p "${jobs[-1]}" -o trace -e trace=sendto,recvfrom -e inject=sendto:signal=TERM:when=1 3>&-
+    same 'the call after the signal' "$(grep -m1 -A1 SIGTERM trace | sed -n '2s/(.*//p')" sendto
     rollout_says 'nobody follows it'
 }
 

@@ -12,7 +12,10 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/eventfd.h>
+#include <sys/stat.h>
 #include <sys/utsname.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "fs/cmd/files/owner.h"
@@ -35,11 +38,17 @@ static const int64_t STARTING_NS =
 static const int64_t DEPARTING_NS = 3 * SECOND; /* by which it may end before its follower */
 static const int64_t NEVER = INT64_MAX;
 
-static volatile sig_atomic_t ending; /* the signal that asks for the end */
+static volatile sig_atomic_t ending;       /* the signal that asks for the end */
+static volatile sig_atomic_t wake_fd = -1; /* that of the source, while it is awaited */
 
 static void note_signal(int number)
 {
+    const int error = errno;
+
     ending = number;
+    if (wake_fd >= 0)
+        (void)eventfd_write(wake_fd, 1);
+    errno = error;
 }
 
 static int64_t due_ns(const struct follower *f)
@@ -131,7 +140,11 @@ static int await(struct follower *f, int64_t until_ns, struct source_news *news)
     int status;
 
     *news = (struct source_news){0};
+    wake_fd = f->source->wake_fd;
     status = ending ? 0 : f->source->kind->await(f->source, until_ns, news);
+    wake_fd = -1;
+    if (ending) /* the last report must not be interrupted */
+        (void)eventfd_read(f->source->wake_fd, &(eventfd_t){0});
     if (status || !news->rev)
         return status;
     /* A revision with --now that cannot be opened any more is part of the newest one. */
@@ -274,15 +287,47 @@ static bool go_back(struct follower *f, const struct comparison *k)
     return !use_good(f, needs_reload);
 }
 
+/* time(2) reads the clock that files get, which lags a little. The clock may also be set back. */
+static void await_end_of_second(int64_t second)
+{
+    enum { LOOK_MS = 10 };
+    const int64_t until_ns = clock_boottime_ns() + SECOND + 100 * MS;
+
+    while (time(NULL) <= second && clock_boottime_ns() < until_ns)
+        (void)poll(NULL, 0, LOOK_MS);
+}
+
+static bool may_reload_old_files(const struct follower *f)
+{
+    return f->opt.reload.command && (*f->mirror.good || plain_has_originals(&f->plain));
+}
+
+/* Caches such as Python's know a file by its size and its time in whole seconds. So the switch back
+ * shares its second neither with the switch that it undoes, nor with the next one. */
+static bool go_back_after_reload(struct follower *f, const struct comparison *k, int64_t switched_s)
+{
+    bool is_back;
+
+    if (!may_reload_old_files(f))
+        return go_back(f, k);
+    await_end_of_second(switched_s);
+    is_back = go_back(f, k);
+    f->went_back_s = clock_realtime_ns() / SECOND;
+    return is_back;
+}
+
 /* A failed reload disturbs the service. So it is tried again only if the good copy could not be
  * reloaded either: then the revision is not to blame. */
 static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for_good)
 {
     struct mirror *m = &f->mirror;
+    int64_t switched_s;
     int status;
 
     if (!f->plain.c && !f->refusal.len)
         owner_warn_of_readers(k, k->old, "--mode sets another one");
+    await_end_of_second(f->went_back_s);
+    f->went_back_s = 0;
     status = mirror_prepare(m, k, rev);
     if (!status) {
         survey_warn_of_links(k);
@@ -297,6 +342,11 @@ static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for
         (void)go_back(f, k);
         return status;
     }
+    switched_s = clock_realtime_ns() / SECOND;
+    /* If the service came up between the two reloads, the revision would get the blame. So the
+     * wait for the way back comes first while the service is not known to run. */
+    if ((f->owes_reload || !*m->good) && may_reload_old_files(f))
+        await_end_of_second(switched_s);
     add_names(&f->changed, k);
     status = reload(f, rev);
     if (!status && f->opt.reload.command && !f->plain.c)
@@ -304,12 +354,12 @@ static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for
     if (!status)
         status = mirror_confirm(m, f->plain.watch.is_on ? k : NULL);
     if (status) {
-        *for_good = go_back(f, k);
+        *for_good = go_back_after_reload(f, k, switched_s);
         f->awaits_service = !*m->good && !*for_good;
         return status;
     }
     plain_confirm(&f->plain, m);
-    f->plain.good_has_mode = f->opt.file_mode != 0;
+    plain_save_options(&f->plain, &f->mirror);
     f->owes_reload = false;
     printf("revision %" PRId64 " is in use\n", rev);
     return 0;
@@ -363,7 +413,7 @@ static void take_or_refuse(struct follower *f, struct comparison *k, int status)
     if (!status && f->refused_sum)
         buf_clear(&f->refusal);
     if (!status && k->changes.n == 0)
-        f->plain.good_has_mode = f->opt.file_mode != 0;
+        plain_save_options(&f->plain, &f->mirror);
     if (!status && f->owes_reload && (k->changes.n == 0 || clock_boottime_ns() < due_ns(f)))
         status = use_good(f, true);
     else if (!status && f->plain.c && !f->plain.watch.is_on && *f->mirror.good &&
@@ -504,13 +554,15 @@ static int open_mirror(struct follower *f)
 {
     struct client *c = f->c;
     bool interrupted = false;
+    const mode_t mask = follow_options_relax_umask(&f->opt);
     const int status = f->plain.c ? plain_open(&f->plain, &f->mirror, &interrupted)
                                   : mirror_open(c, c->words[1], &f->mirror, &interrupted);
 
+    umask(mask);
     f->refused_sum = 0;
     if (!status && f->plain.needs_reload && *f->mirror.good)
         note_all_changed(f);
-    if (!status && interrupted && !go_back(f, NULL)) {
+    if (!status && interrupted && !go_back_after_reload(f, NULL, clock_realtime_ns() / SECOND)) {
         client_warn("the last switch was interrupted, and undoing it failed: %s", buf_cstr(c->why));
         buf_clear(c->why);
     }
@@ -654,6 +706,9 @@ static int start(struct follower *f)
     if (status)
         return status;
     f->source->ending = &ending;
+    f->source->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK); /* open until the process ends */
+    if (f->source->wake_fd < 0)
+        return client_fail(c, "cannot make an eventfd: %s", strerror(errno));
     f->name = name_of(f);
     introduce(f);
     return 0;

@@ -285,7 +285,7 @@ static int begin(struct source *s, int64_t runs, struct source_news *news)
 /* Only this machine's clock counts for a change that it sees coming. */
 static int await(struct source *s, int64_t until_ns, struct source_news *news)
 {
-    struct pollfd streams[1 + SYMLINKS_MAX];
+    struct pollfd streams[1 + SYMLINKS_MAX + 1];
     const int64_t left_ns = until_ns - clock_boottime_ns();
     char *rest = client_format(s->c, "%s", s->links);
     bool has_ended = false;
@@ -296,12 +296,13 @@ static int await(struct source *s, int64_t until_ns, struct source_news *news)
         streams[n] = (struct pollfd){.events = POLLIN};
         status = events_open_stream(s->c, path, s->seen, &streams[n].fd);
         n += !status;
-        if (n == sizeof streams / sizeof *streams)
+        if (n == 1 + SYMLINKS_MAX)
             break;
     }
     if (!status && left_ns > 0 && !hangup_has_come()) {
+        streams[n] = (struct pollfd){.fd = s->wake_fd, .events = POLLIN};
         hangup_block(false);
-        (void)poll(streams, n, (int)(left_ns / MS) + 1);
+        (void)poll(streams, n + 1, (int)(left_ns / MS) + 1);
         hangup_block(true);
     }
     while (n-- > 0) {

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -92,6 +93,15 @@ static int take_dir_mode(struct client *c, struct follow_options *out)
             c, "bad value \"%s\" for --dir-mode: allowed are the octal modes 700 to 777", text);
     out->dir_mode = (mode_t)mode;
     return 0;
+}
+
+/* The parents do not get the group of --owner, so its members enter them as others. */
+mode_t follow_options_relax_umask(const struct follow_options *opt)
+{
+    const mode_t mask = umask(0077), enter = S_IXGRP | S_IXOTH;
+
+    umask(opt->dir_mode & enter ? mask & ~(opt->dir_mode | enter) : mask);
+    return mask;
 }
 
 static uint64_t sum_of_fixed(const struct client *c)

@@ -24,5 +24,8 @@ int follow_options_take(struct client *c, struct follow_options *out);
 /* Reads the file again, if there is one. After a failure, all stays as it was. */
 int follow_options_reread(struct follow_options *opt);
 void follow_options_fini(struct follow_options *opt);
+/* Sets the umask for making DIR and its parents, which must let in those whom --dir-mode lets in.
+ * Returns the old one. */
+mode_t follow_options_relax_umask(const struct follow_options *opt);
 
 #endif

@@ -45,7 +45,6 @@ int plain_begin(struct client *c, const struct follow_options *opt, struct plain
         .c = c, .opt = opt, .dir = *c->words[1] ? path_absolute(c, c->words[1]) : NULL};
     if (!p->dir)
         return client_usage(c, "bad directory \"%s\"", c->words[1]);
-    p->good_has_mode = opt->file_mode != 0;
     p->from = source_name(c);
     p->state = state_dir_path(c, p->dir, p->from);
     if (!p->state)
@@ -76,6 +75,7 @@ static int open_state(struct plain *p, int cause, struct mirror *m, bool *interr
         return client_fail(c, "cannot read \"%s/manifest\": %s; removing it deletes no files",
                            p->state, strerror(error));
     p->needs_reload = p->manifest.is_dirty;
+    plain_load_options(p, m);
     return 0;
 }
 
@@ -329,9 +329,8 @@ static int stage(struct install *in, const struct step *s)
     if (S_ISDIR(s->wanted.st_mode))
         return make_directory(in, s, &to);
     model = s->model == MODEL_REMOVED ? plain_removed_entry(in, s->path) : to;
-    if (s->model == MODEL_SAVED)
-        model =
-            (struct side_entry){.dir = AT_FDCWD, .name = plain_saved_path(in, s->saved, s->path)};
+    if (s->model == MODEL_PATH)
+        model = (struct side_entry){.dir = AT_FDCWD, .name = s->model_path};
     to.name = temporary_name(in, s->path);
     error = side_find(&in->copy, s->path, &from);
     if (!error)
@@ -550,7 +549,7 @@ static int save_removed(struct install *in)
     int status = 0;
 
     for (size_t i = 0; !status && i < in->n_steps; i++)
-        if (!S_ISREG(in->steps[i].wanted.st_mode))
+        if (!S_ISREG(in->steps[i].wanted.st_mode) || !in->p->opt->preserves)
             status = save_if_file(in, in->steps[i].path);
     for (const struct manifest_entry *x = plain_first_removable(in); !status && x; x = x->hh.next)
         if (!x->is_wanted)
@@ -621,10 +620,12 @@ static bool changes_anything(const struct install *in)
 int plain_install_begin(struct plain *p, struct install *in)
 {
     const char *root = p->manifest.root, *name = strrchr(root, '/') + 1;
+    const mode_t mask = follow_options_relax_umask(p->opt);
 
     *in = (struct install){
         .p = p, .copy = {.root = -1, .top = ""}, .target = {.top = "", .name = *name ? name : "."}};
     in->target.root = symlinks_open_parent(p->c, root);
+    umask(mask);
     return in->target.root < 0 ? plain_fail(in, "make", "", errno) : 0;
 }
 
@@ -659,7 +660,7 @@ static int install(struct plain *p, const struct mirror *m, const struct compari
         status = p->watch.is_on ? plain_plan_changes(&in, k) : plain_plan(&in);
     if (!status && !is_way_back)
         status = plain_check_pinned(&in);
-    if (!status && !is_way_back && p->opt->preserves)
+    if (!status && !is_way_back && (p->opt->preserves || p->good_preserves))
         status = save_removed(&in);
     if (!status)
         plain_warn_of_readers(&in);
@@ -692,14 +693,20 @@ static int find_foreign(void *data, int dir, const char *name)
     return manifest_find(data, name) ? 0 : EEXIST;
 }
 
+bool plain_has_originals(const struct plain *p)
+{
+    for (const struct manifest_entry *x = p->manifest.entries; x; x = x->hh.next)
+        if (x->saved)
+            return true;
+    return false;
+}
+
 int plain_uninstall(struct plain *p, bool *has_changed, bool *has_restored)
 {
     struct install in;
     int status;
 
-    *has_restored = false;
-    for (const struct manifest_entry *x = p->manifest.entries; x; x = x->hh.next)
-        *has_restored = *has_restored || x->saved;
+    *has_restored = plain_has_originals(p);
     *has_changed = *has_restored ||
                    (p->manifest.entries &&
                     walk_entries(AT_FDCWD, p->manifest.root, find_foreign, &p->manifest) == EEXIST);

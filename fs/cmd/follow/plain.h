@@ -21,7 +21,8 @@ struct plain {
     struct manifest manifest;
     struct manifest *changed; /* gets the names that change in DIR */
     bool needs_reload;        /* the service may have other files than DIR has */
-    bool good_has_mode;       /* the good copy was made with --mode, which SIGHUP may change */
+    bool good_has_mode;       /* the good copy was installed with --mode */
+    bool good_preserves;      /* and with --preserve */
 
     /* While it is on, DIR has the good copy, but for the names that it reports. */
     struct dir_watch watch;
@@ -42,6 +43,7 @@ int plain_find_root(struct plain *p, bool is_file, const char **name);
  */
 int plain_install(struct plain *p, const struct mirror *m, const struct comparison *k);
 int plain_restore(struct plain *p, const struct mirror *m);
+bool plain_has_originals(const struct plain *p);
 /* For a first revision that has failed: removes its files, and puts back those that it has
  * replaced. If DIR had none of its own, all stays. */
 int plain_uninstall(struct plain *p, bool *has_changed, bool *has_restored);
@@ -49,5 +51,7 @@ int plain_uninstall(struct plain *p, bool *has_changed, bool *has_restored);
 void plain_confirm(struct plain *p, const struct mirror *m);
 /* In its place, if DIR does not equal the copy: no reload is owed, and no file counts as right. */
 void plain_note_reload(struct plain *p);
+/* Records that the present options are those of the good copy. */
+void plain_save_options(struct plain *p, const struct mirror *m);
 
 #endif

@@ -9,7 +9,8 @@
 #define PLAIN_PATH_XATTR "user.quorumfs.path" /* and a hash of DIR and its path there */
 
 /* With --preserve, this folder of the state has the files that a revision has removed, until its
- * reload has worked. The way back takes their permissions from there. */
+ * reload has worked. The way back takes their permissions from there. It also has the replaced
+ * files if --preserve has just been dropped. */
 #define PLAIN_REMOVED "removed"
 
 struct step {
@@ -22,9 +23,9 @@ struct step {
         MODEL_NONE,
         MODEL_FOUND,
         MODEL_REMOVED,
-        MODEL_SAVED
-    } model;       /* whose permissions --preserve gives it */
-    int64_t saved; /* for MODEL_SAVED: as in the manifest */
+        MODEL_PATH
+    } model;                /* whose permissions --preserve gives it */
+    const char *model_path; /* a saved original, or the target of a link */
     bool has_failed;
     uint64_t source;
 };
@@ -40,6 +41,7 @@ struct install {
     int status;      /* of the steps so far */
 };
 
+void plain_load_options(struct plain *p, const struct mirror *m);
 int plain_install_begin(struct plain *p, struct install *in); /* 0 or an exit status */
 void plain_install_end(struct install *in);
 /* Sets `is_wanted` of all entries of the manifest. */

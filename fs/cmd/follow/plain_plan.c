@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "fs/cmd/base/path.h"
+#include "fs/cmd/base/symlinks.h"
 #include "fs/cmd/files/owner.h"
 #include "fs/cmd/follow/edits.h"
 #include "fs/cmd/follow/plain_internal.h"
@@ -96,10 +97,34 @@ struct side_entry plain_removed_entry(struct install *in, const char *path)
         .name = client_format(in->p->c, "%s/" PLAIN_REMOVED "/%s", in->p->state, path)};
 }
 
+/* Returns the regular file that `name` is, or that it leads to as a link at `path` of DIR; or NULL.
+ * The mode in `st` lacks the rights that the directories of a link's target deny. */
+static const char *file_behind(struct install *in, const char *path, const char *name,
+                               struct stat *st)
+{
+    struct client *c = in->p->c;
+    const char *place = full_path(in, path), *target = symlinks_read(c, name);
+
+    if (target && *target != '/')
+        target = client_format(c, "%.*s/%s", (int)(strrchr(place, '/') - place), place, target);
+    if (target)
+        name = path_resolve(c, target, true);
+    if (!name || lstat(name, st) || !S_ISREG(st->st_mode))
+        return NULL;
+    for (const char *end = strchr(name + 1, '/'); target && end; end = strchr(end + 1, '/')) {
+        const char *dir = client_format(c, "%.*s", (int)(end - name), name);
+        struct stat above;
+
+        if (!path_is_within(place, dir) && !stat(dir, &above) && !(above.st_mode & S_IXOTH))
+            st->st_mode &= ~(mode_t)(above.st_mode & S_IXGRP ? S_IRWXO : S_IRWXG | S_IRWXO);
+    }
+    return name;
+}
+
 static void preserve(struct install *in, const char *path, const struct stat *found, struct step *s)
 {
     const struct manifest_entry *known = manifest_find(&in->p->manifest, path);
-    struct stat model;
+    struct stat model = {0};
 
     if (in->is_way_back && !lstat(plain_removed_entry(in, path).name, &model) &&
         S_ISREG(model.st_mode)) {
@@ -107,20 +132,37 @@ static void preserve(struct install *in, const char *path, const struct stat *fo
     } else if (S_ISREG(s->found)) {
         s->model = MODEL_FOUND;
         model = *found;
-    } else if (known && known->saved && !lstat(plain_saved_path(in, known->saved, path), &model) &&
-               S_ISREG(model.st_mode)) {
-        s->model = MODEL_SAVED;
-        s->saved = known->saved;
     } else {
-        if (known && known->target && !s->found)
-            client_warn(
-                "\"%s\" was deleted, so its permissions cannot be preserved: it gets the mode %03o",
-                full_path(in, path), s->wanted.st_mode & 0777);
+        if (S_ISLNK(s->found))
+            s->model_path = file_behind(in, path, full_path(in, path), &model);
+        if (!s->model_path && known && known->saved)
+            s->model_path = file_behind(in, path, plain_saved_path(in, known->saved, path), &model);
+        s->model = s->model_path ? MODEL_PATH : MODEL_NONE;
+    }
+    if (!s->model) {
+        if (S_ISLNK(s->found) || (known && known->target && !s->found))
+            client_warn("\"%s\" %s, so its permissions cannot be preserved: it gets the mode %03o",
+                        full_path(in, path),
+                        s->found ? "leads to no file that the follower can see" : "was deleted",
+                        s->wanted.st_mode & 0777);
         return;
     }
     s->wanted.st_mode = compare_plain_mode(model.st_mode);
     s->wanted.st_uid = model.st_uid;
     s->wanted.st_gid = model.st_gid;
+}
+
+/* The good copy has the owner that --owner named when it was made. */
+static void choose_owner(const struct install *in, struct stat *wanted)
+{
+    const struct owner *owner = &in->p->opt->owner;
+
+    if (in->p->opt->keeps_owners)
+        return;
+    if (!in->is_way_back || owner->uid == OWNER_ANY)
+        wanted->st_uid = owner->uid;
+    if (!in->is_way_back || owner->gid == OWNER_ANY)
+        wanted->st_gid = owner->gid;
 }
 
 /* `level` comes with `denied` of the directory above, and gets that of the name itself. */
@@ -129,7 +171,6 @@ static int plan_one(struct level *level, bool *is_directory)
     struct install *in = level->in;
     const char *path = level->dir;
     struct manifest_entry *known = manifest_find(&in->p->manifest, path);
-    const struct owner *owner = in->p->opt->keeps_owners ? NULL : &in->p->opt->owner;
     struct step s = {.is_foreign = !known};
     struct side_entry from, to;
     struct stat found;
@@ -139,10 +180,7 @@ static int plan_one(struct level *level, bool *is_directory)
         return plain_fail(in, "look at", path, error);
     if (*path && !token_path_is_plain(path))
         return plain_fail(in, "make", path, ENAMETOOLONG);
-    if (owner) {
-        s.wanted.st_uid = owner->uid;
-        s.wanted.st_gid = owner->gid;
-    }
+    choose_owner(in, &s.wanted);
     s.wanted.st_mode &= S_ISLNK(s.wanted.st_mode) || has_given_mode(in) ? ~0U : ~level->denied;
     s.source = edits_stamp(path, &s.wanted);
     s.found = error ? 0 : found.st_mode & S_IFMT;
@@ -163,7 +201,8 @@ static int plan_one(struct level *level, bool *is_directory)
     if (known ? s.found && known->source == s.source && known->target == edits_stamp(path, &found)
               : S_ISDIR(s.found))
         return 0;
-    if (in->p->opt->preserves && S_ISREG(s.wanted.st_mode))
+    if ((in->p->opt->preserves || (in->is_way_back && in->p->good_preserves)) &&
+        S_ISREG(s.wanted.st_mode))
         preserve(in, path, &found, &s);
     s.is_same = s.found && plain_is_same(in, &from, &to, &s.wanted, &found);
     s.path = client_memory(strdup(path));
@@ -287,8 +326,11 @@ void plain_warn_of_readers(struct install *in)
     size_t n = 0;
 
     for (const struct step *s = in->steps; s && s < in->steps + in->n_steps; s++) {
-        if (!s->found || side_stat(&in->target, s->path, &e, &was) ||
-            !owner_has_more_readers(&was, &s->wanted) || n++ > 0)
+        if (!s->found || !S_ISREG(s->wanted.st_mode) || side_stat(&in->target, s->path, &e, &was))
+            continue;
+        if (S_ISLNK(was.st_mode) && !file_behind(in, s->path, full_path(in, s->path), &was))
+            continue;
+        if (!owner_has_more_readers(&was, &s->wanted) || n++ > 0)
             continue;
         first = s;
         first_was = was;

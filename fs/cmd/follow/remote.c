@@ -98,6 +98,7 @@ static int connect_anew(struct remote *r)
 
     token_caller_close(r->conn.caller);
     r->conn.caller = NULL;
+    r->conn.cancel_fd = r->source.wake_fd;
     r->source.is_hopeless = status && !r->state_ns;
     if (!status && (!r->state_ns || members_sum != r->conn.members_sum))
         load_members(r);

@@ -28,6 +28,7 @@ struct source {
     size_t n_touched;                    /* SOURCE_TOUCHED_MAX: all has to be compared */
     int64_t retry_ns;                    /* the pause after a failure, before the next `begin` */
     const volatile sig_atomic_t *ending; /* not 0: a signal has asked for the end */
+    int wake_fd;                         /* readable if that signal comes during `await` */
     const char *vanished;                /* a path whose last copy is kept; NULL: there is none */
     bool opens_only_newest;              /* each news has `has_moved` */
     bool is_refused;  /* `begin` has failed, and will until somebody changes the token */
