@@ -46,6 +46,10 @@ deliver() {
             printf '%s\n' "${@:i+1:1}" >"$M1/$recipe/${!i}"
         done
     )
+    follow_recipe
+}
+
+follow_recipe() {
     machine "$QUORUMFS" follow --once --file "$BATS_TEST_DIRNAME/../../examples/follow/$recipe.conf" \
         --token-file "$QFS_ROOT/token" --state state --timeout 4m ${reload:+--reload "$reload"}
 }
@@ -77,6 +81,12 @@ judge() {
         fails_with 'needs a known user' deliver 022 job $'* * * * * root true\n'"$line"
     done
     fails_with 'such a name' deliver 022 job.cron '@daily root true'
+    fails_with 'such a name' deliver 022 .job '@daily root true'
+    fails_with 'only files' deliver 022 team/job '@daily root true'
+    fails_with 'carriage return' deliver 022 job $'@daily root true\r'
+    printf '@daily root true' >"$M1/cron/job"
+    fails_with 'newline' follow_recipe
+    deliver 022 .gitignore '*.swp' .placeholder '# nothing'
     judge job $'# a b c d e f\nMAILTO = a\n\n */5\t1-3 * * mon root true\n@reboot nobody true' typo '61 * * * * root true'
 }
 
@@ -116,4 +126,7 @@ judge() {
     grants() { machine grep -ac debian:fleet.pem /etc/ssl/certs/java/cacerts; }
     judge fleet.crt "$(cat ca.pem)" cut.crt '-----BEGIN CERTIFICATE-----'
     fails_with 'verification failed' machine openssl verify ca.pem
+    openssl x509 -in ca.pem -outform DER -out "$M1/ca/binary.crt"
+    fails_with 'PEM format' follow_recipe
+    fails_with 'PEM format' deliver 022 team/text.crt text
 }
