@@ -4,7 +4,6 @@
 #
 # With the mount option dirsync, ext4 commits its journal after each change of a directory. Without
 # it, a timer or another program can cause such a commit at any moment, but a test would not meet it.
-# bats file_tags=long
 load ../lib/harness
 load disks
 
@@ -57,13 +56,16 @@ release() {
     mv state.new state
 }
 
-record_releases() {
+record_empty_disk() {
     truncate -s 32M images/d1
     mkfs.ext4 -q -b 4096 images/d1
     recording_begins
     good=nothing
     touch views/nothing
+}
 
+record_releases() {
+    record_empty_disk
     mkdir -p src/sites
     echo first | tee src/{main,old,sites/a} >/dev/null
     release first taken
@@ -97,7 +99,7 @@ power_returns() { # power_returns FLUSH
 # Prints the name of the revision that the directory shows, if it is whole and was allowed then.
 revision_shown() {
     local name seen
-    seen=$(view "$live")
+    seen=$(view "$live" | sed '/\/\.quorumfs-/d') # without the temporary files of --plain
     for name in $(<cut/state); do
         [ "$seen" != "$(<"views/$name")" ] || { echo "$name" && return; }
     done
@@ -127,16 +129,52 @@ survives_cuts() {
         'changed first newest nothing undone'
 }
 
+# Without noauto_da_alloc, ext4 itself flushes a file that is renamed over another one.
+one_change_survives_cuts() {
+    local flush flushes
+    DISK_OPTIONS=noauto_da_alloc record_empty_disk
+    mkdir src
+    echo first >src/main
+    within 60 "$QUORUMFS" publish src "$tree"
+    follow_once
+    view src >views/first
+    good=first
+    echo changed >src/main
+    release changed taken
+    recording_ends
+    flushes=$(disks count record)
+    for ((flush = 0; flush < flushes; flush++)); do
+        power_returns "$flush"
+        revision_shown >>met
+        unplug
+    done
+    same "revisions that $flushes cuts met" "$(sort -u met | xargs)" 'changed first'
+}
+
 # ---- Tests ----
 
+# bats test_tags=slow
+@test "one delivered file is whole after a power failure, and stays once it is in use" {
+    one_change_survives_cuts
+}
+
+# bats test_tags=slow
+@test "one delivered file is whole and stays with --plain too" {
+    layout=(--plain --state "$QFS_ROOT/copies")
+    one_change_survives_cuts
+}
+
+# bats test_tags=long
 @test "a follower's directory shows one checked revision after a power failure, and catches up" {
     survives_cuts
 }
 
+# bats test_tags=long
 @test "that also holds if the journal is committed after each change of a directory" {
     DISK_OPTIONS=dirsync survives_cuts
 }
 
+# bats test_tags=long
 @test "with --plain each file is whole after a power failure, and the next start ends at one revision" {
     local flush flushes
     layout=(--plain --state "$QFS_ROOT/d1/state")
@@ -154,6 +192,7 @@ survives_cuts() {
     done
 }
 
+# bats test_tags=long
 @test "the control: without the follower's syncs, the check finds files that have lost their contents" {
     local flush flushes
     # LeakSanitizer does not work under strace.
