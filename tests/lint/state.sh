@@ -8,6 +8,7 @@ a signal handler has nothing else
 fs/cmd/daemon.c: static volatile pid_t waited_for;
 fs/cmd/base/cleanup.c: static const char *volatile noted[CLEANUP_KINDS];
 fs/cmd/follow/follow.c: static volatile sig_atomic_t ending;
+fs/cmd/follow/follow.c: static volatile sig_atomic_t wake_fd =
 fs/cmd/follow/hangup.c: static bool is_caught;
 fs/cmd/follow/hangup.c: static volatile sig_atomic_t has_come;
 fs/cmd/migrate/migrate.c: static volatile sig_atomic_t stop;

@@ -91,8 +91,7 @@ layout() { LC_ALL=C ls -A "$live" | sed -E 's/^\.\.[0-9]+\..{6}$/COPY/' | xargs;
     (($(head -1 reloaded) > $(head -1 seconds))) || fail "the wait came between the two reloads"
     same "seconds with an original" "$(uniq seconds | wc -l)" 2
     for way in '' --plain; do
-        live=$S/live$way
-        rm seconds
+        rm -rf seconds "$live"
         once --state state $way
         echo more >>"$T/conf"
         ends_with 137 '' once --state state $way --reload "$note; kill -9 \$PPID"
