@@ -60,7 +60,7 @@ struct guard_hooks {
      * False: not now. */
     bool (*sync)(void *data, uint64_t index, uint64_t term);
     /* The leader's marker is held until the database that it stands for is here.
-     * guard_install_release or guard_install_drop has to follow. A newer marker calls it again. */
+     * guard_install_release or guard_install_drop has to follow. A later leader calls it again. */
     void (*install)(void *data, raft_id leader, const struct raft_install_snapshot *snapshot);
     bool (*full)(void *data);                   /* no more entries can be taken now */
     void (*step)(void *data);                   /* the role, term or indexes may have changed */

@@ -82,6 +82,13 @@ static bool window_is_full(const struct guard *g, const struct guard_follower *f
     return bytes >= (size_t)WINDOW_MESSAGES * GUARD_MESSAGE_BYTES;
 }
 
+/* A member refuses all while it fetches the database for a marker. Entries or further markers would
+ * only take bandwidth from that. */
+static bool is_fetching(const struct guard *g, const struct guard_follower *f)
+{
+    return f->marker && now_ms(g) - f->marker_at < g->raft->install_snapshot_timeout;
+}
+
 static bool can_continue(const struct guard *g, const struct guard_follower *f)
 {
     return f->is_streaming && can_send_after(g, f->sent);
@@ -101,7 +108,7 @@ static void send_next(struct guard *g, struct guard_follower *f, uint64_t last)
                                      .prev_log_term = guard_term_of(g, f->sent),
                                      .leader_commit = guard_commit(g)};
 
-    if (last > f->sent && !window_is_full(g, f))
+    if (last > f->sent && !is_fetching(g, f) && !window_is_full(g, f))
         ae.n_entries = message_length(g, f->sent, last);
     if (guard__send(g, (struct raft_message){
                            .type = RAFT_APPEND_ENTRIES, .server_id = f->id, .append_entries = ae}))
@@ -174,27 +181,6 @@ void guard_recount(struct guard *g)
     guard__finish(g);
 }
 
-static void take_acknowledgement(struct guard *g, struct guard_follower *f, uint64_t last)
-{
-    const bool advances = last > f->acknowledged;
-    const uint64_t sent = MAX(f->sent, last);
-
-    f->acknowledged = MAX(f->acknowledged, last);
-    f->sent = sent;
-    if (last >= f->marker)
-        f->marker = 0;
-    count(g, f); /* libraft may send the next entries by itself */
-    if (advances && f->sent == sent && sent < f->offered && can_continue(g, f))
-        send_next(g, f, f->offered);
-}
-
-/* A member refuses all while it fetches the database for a marker. libraft would answer each
- * refusal with its newest marker, for which that copy may be too old. */
-static bool is_fetching(const struct guard *g, const struct guard_follower *f)
-{
-    return f->marker && now_ms(g) - f->marker_at < g->raft->install_snapshot_timeout;
-}
-
 /* libraft assumes that a follower keeps all that it has acknowledged, and would never send that
  * again. A disk that has lost its last writes breaks this assumption. */
 static void resend(struct guard *g, struct guard_follower *f, uint64_t prev)
@@ -222,6 +208,31 @@ static void take_refusal(struct guard *g, struct guard_follower *f, uint64_t rej
         resend(g, f, prev);
 }
 
+/* When a refusal names the marker, libraft sends what the member lacks: entries, or a marker. */
+static void give_up_marker(struct guard *g, struct guard_follower *f)
+{
+    const uint64_t marker = f->marker;
+
+    f->marker = 0;
+    take_refusal(g, f, marker, guard__match_of(g, f->id));
+}
+
+static void take_acknowledgement(struct guard *g, struct guard_follower *f, uint64_t last)
+{
+    const bool advances = last > f->acknowledged;
+    const uint64_t sent = MAX(f->sent, last);
+
+    f->acknowledged = MAX(f->acknowledged, last);
+    f->sent = sent;
+    if (last >= f->marker)
+        f->marker = 0;
+    count(g, f);               /* libraft may send the next entries by itself */
+    if (advances && f->marker) /* it has installed an earlier one */
+        give_up_marker(g, f);
+    else if (advances && f->sent == sent && sent < f->offered && can_continue(g, f))
+        send_next(g, f, f->offered);
+}
+
 void guard__receive_result(struct guard *g, struct raft_message *m)
 {
     const struct raft_append_entries_result *result = &m->append_entries_result;
@@ -241,17 +252,13 @@ void guard__receive_result(struct guard *g, struct raft_message *m)
         take_acknowledgement(g, f, MIN(result->last_log_index, entries_last(&g->log)));
 }
 
-/* A marker may have been lost with the connection, or with the member's process. libraft sends one
- * again when a refusal names it. */
+/* A marker may have been lost with the connection, or with the member's process. */
 void guard_member_up(struct guard *g, raft_id id)
 {
     struct guard_follower *f = follower_of(g, id);
-    const uint64_t marker = f ? f->marker : 0;
 
-    if (!marker)
-        return;
-    f->marker = 0;
-    take_refusal(g, f, marker, guard__match_of(g, id));
+    if (f && f->marker)
+        give_up_marker(g, f);
 }
 
 /* ---- Time ---- */

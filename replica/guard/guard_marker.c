@@ -199,15 +199,13 @@ void guard__install(struct guard *g, struct raft_snapshot_metadata at, struct ra
 }
 
 /* The database that the marker stands for has to be here before the log is dropped. The leader
- * repeats its message in the meantime. */
+ * sends newer markers in the meantime. The copy may be too old for those, so a long fetch would
+ * never end if they counted. */
 static void hold(struct guard *g, struct raft_message *m)
 {
-    const struct raft_install_snapshot *offered = &m->install_snapshot,
-                                       *old = &g->held.install_snapshot;
-    const bool is_newer = offered->term > old->term ||
-                          (offered->term == old->term && offered->last_index > old->last_index);
+    const struct raft_install_snapshot *offered = &m->install_snapshot;
 
-    if (g->holding && !is_newer) {
+    if (g->holding && offered->term <= g->held.install_snapshot.term) {
         guard_free_message(m);
         return;
     }

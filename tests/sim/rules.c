@@ -527,8 +527,8 @@ static unsigned markers_sent(void)
     return n;
 }
 
-/* Its refusals bring no further marker, which might be too new for its copy. A new connection does. */
-static bool a_member_that_fetches_gets_one_marker(void)
+/* Member 2 has only the first entry, and was sent the marker at entry 4. */
+static void lead_a_member_that_fetches(void)
 {
     begin(1, 3, 1, (uint64_t[]){1, 1}, 2);
     become_leader(2);
@@ -538,11 +538,87 @@ static bool a_member_that_fetches_gets_one_marker(void)
     receive_result(2, 4, 1);
     if (markers_sent() != 1)
         world_fail(m, "sends no marker");
+}
+
+/* Its refusals bring no further marker, which might be too new for its copy. A new connection does. */
+static bool a_member_that_fetches_gets_one_marker(void)
+{
+    lead_a_member_that_fetches();
     receive_result(2, 4, 1);
     if (markers_sent() != 0)
         return false;
     guard_member_up(m->guard, 2);
     return markers_sent() == 1;
+}
+
+/* On a thin link its answers are late, so libraft takes it for absent and begins to probe it. */
+static bool a_member_that_fetches_gets_no_entries(void)
+{
+    lead_a_member_that_fetches();
+    raft_set_install_snapshot_timeout(m->raft, 100 * ELECTION_MS);
+    propose(8);
+    for (unsigned i = 0; i < 40; i++) {
+        receive_result(3, 0, 5);
+        if (i >= 30)
+            receive_result(2, 4, 1);
+        run(ELECTION_MS / 10 * MS);
+        if (streamed_after(4) != 0)
+            return false;
+    }
+    receive_result(2, 0, 4);
+    return streamed_after(4) == 1;
+}
+
+/* The leader's wait ends during the fetch, and it sends its next marker. The member installs the first one. */
+static bool entries_follow_an_earlier_marker(void)
+{
+    lead_a_member_that_fetches();
+    propose(8);
+    run(25 * MS);
+    guard_marker_force(m->guard, 0);
+    receive_result(3, 0, 5);
+    m->guard->trailing = 2; /* the simulator has chosen 1 */
+    do {
+        receive_result(3, 0, 5);
+        receive_result(2, guard_snapshot_index(m->guard), 1);
+        run(10 * MS);
+    } while (markers_sent() == 0);
+    if (guard_snapshot_index(m->guard) != 5)
+        world_fail(m, "has made no second marker");
+    receive_result(2, 0, 4);
+    return streamed_after(4) == 1;
+}
+
+static uint64_t wanted_index; /* of the database */
+
+static void note_install(void *data, raft_id leader, const struct raft_install_snapshot *snapshot)
+{
+    (void)data;
+    (void)leader;
+    wanted_index = snapshot->last_index;
+}
+
+static void receive_marker(uint64_t term, uint64_t index)
+{
+    struct disk_conf conf = {.n = 3, .servers = {{1, RAFT_VOTER}, {2, RAFT_VOTER}, {3, RAFT_VOTER}}};
+    struct raft_message message = {.type = RAFT_INSTALL_SNAPSHOT, .install_snapshot = {.term = term, .last_index = index, .last_term = term,
+                                   .conf_index = 1, .data = {raft_malloc(MARKER_SIZE), MARKER_SIZE}}};
+
+    marker_encode(&(struct marker){index, term, 0, 0}, message.install_snapshot.data.base);
+    disk_conf_copy(&conf, &message.install_snapshot.conf);
+    receive(message, 2);
+}
+
+static bool only_a_new_term_outdates_a_fetch(void)
+{
+    begin(2, 3, 1, NULL, 0);
+    m->guard->hooks.install = note_install;
+    receive_marker(2, 5);
+    receive_marker(2, 9);
+    if (wanted_index != 5)
+        return false;
+    receive_marker(3, 12);
+    return wanted_index == 12;
 }
 
 /* The leader repeats an entry that our marker covers. */
@@ -854,6 +930,9 @@ static const struct {
     {"unanswered_bytes_are_bounded", 0, unanswered_bytes_are_bounded},
     {"a_full_queue_leaves_no_gap", 0, a_full_queue_leaves_no_gap},
     {"a_member_that_fetches_gets_one_marker", 0, a_member_that_fetches_gets_one_marker},
+    {"a_member_that_fetches_gets_no_entries", 0, a_member_that_fetches_gets_no_entries},
+    {"entries_follow_an_earlier_marker", 0, entries_follow_an_earlier_marker},
+    {"only_a_new_term_outdates_a_fetch", 0, only_a_new_term_outdates_a_fetch},
     {"entries_below_the_marker_are_known", GUARD_TRIM, entries_below_the_marker_are_known},
     {"who_is_full_takes_no_entries", GUARD_FULL, who_is_full_takes_no_entries},
     {"markers_meet_truncations_and_installs", 0, markers_meet_truncations_and_installs},
