@@ -15,6 +15,7 @@
 #include "fs/common/settings/value.h"
 #include "store/base/crc32c.h"
 #include "store/base/err.h"
+#include "store/base/fds.h"
 #include "store/base/hex.h"
 #include "store/base/log.h"
 
@@ -158,7 +159,7 @@ static int make_key_file(const char *path)
     close(fd);
     explicit_bzero(bytes, sizeof bytes);
     explicit_bzero(text, sizeof text);
-    return err;
+    return err ? err : fds_sync_parent(path);
 }
 
 static bool is_utf16(const struct buf *s)

@@ -2,13 +2,13 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "store/base/failpoint.h"
+#include "store/base/fds.h"
 
 static bool has(const struct dir *d, const char *name)
 {
@@ -25,13 +25,16 @@ static int fail(const struct dir *d, const char *name, struct buf *why)
     return QE_IO;
 }
 
+/* A new name in a subdirectory is durable before the removal of the old one is. */
 static int move(const struct dir *d, const char *from, const char *to, struct buf *why)
 {
-    const int fd = open(d->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const int err = fd < 0 || renameat(fd, from, fd, to) || fsync(fd) ? fail(d, from, why) : 0;
+    char *old_path = dir_join(d->path, from), *new_path = dir_join(d->path, to);
+    const bool is_moved = old_path && new_path && !rename(old_path, new_path) &&
+                          !(strchr(to, '/') && fds_sync_parent(new_path)) && !dir_sync(d->path);
+    const int err = is_moved ? 0 : fail(d, from, why);
 
-    if (fd >= 0)
-        close(fd);
+    free(old_path);
+    free(new_path);
     return err;
 }
 

@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -77,4 +78,27 @@ int fds_write_all(int fd, const void *data, size_t len)
         at += (size_t)n;
     }
     return 0;
+}
+
+int fds_sync_dir(const char *dir)
+{
+    const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const int error = fd < 0 || fsync(fd) ? errno : 0;
+
+    if (fd >= 0)
+        close(fd);
+    return error;
+}
+
+int fds_sync_parent(const char *path)
+{
+    char copy[PATH_MAX];
+    int error;
+
+    if ((size_t)snprintf(copy, sizeof copy, "%s", path) >= sizeof copy) {
+        errno = ENAMETOOLONG;
+        return ENAMETOOLONG;
+    }
+    error = fds_sync_dir(dirname(copy));
+    return error == EACCES || error == EINVAL ? 0 : error;
 }

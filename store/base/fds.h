@@ -19,6 +19,13 @@ int fds_unnamed(const char *dir, int *fd);
 /* Writes all of it. 0 or an errno, which is also left in errno. */
 int fds_write_all(int fd, const void *data, size_t len);
 
+/* Flushes a directory. 0 or an errno, which is also left in errno. */
+int fds_sync_dir(const char *dir);
+
+/* The same for the directory that has the name `path`. A user chooses that one, so it is no error
+ * if it may not be read, or if its file system cannot flush directories. */
+int fds_sync_parent(const char *path);
+
 bool fds_is_full(int error); /* whether that errno means a full disk; a used-up quota is one */
 
 #endif

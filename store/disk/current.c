@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "store/base/crc32c.h"
+#include "store/base/fds.h"
 #include "store/internal.h"
 
 enum { CURRENT_SIZE_MAX = 1024 };
@@ -111,14 +112,7 @@ static int write_file(const char *path, const char *text)
 
 int dir_sync_of(const char *dir)
 {
-    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), err = 0;
-
-    if (fd < 0)
-        return errno_code(errno);
-    if (fsync(fd))
-        err = errno_code(errno);
-    close(fd);
-    return err;
+    return fds_sync_dir(dir) ? errno_code(errno) : 0;
 }
 
 int current_write(const char *dir, const struct current *cur, struct buf *why)

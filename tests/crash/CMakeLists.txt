@@ -13,7 +13,11 @@ qfs_slow_tests(crash/cluster)
 add_executable(logscript logscript.c ../fault/replica/shim.c ../unit/replica/log_fixture.c)
 target_link_libraries(logscript PRIVATE qfs_replica PkgConfig::RAFT PkgConfig::LIBUV ${CMAKE_DL_LIBS})
 
+add_executable(dirscript dirscript.c)
+target_link_libraries(dirscript PRIVATE qfs_replica)
+
 if(TARGET quorumfs)
+    qfs_bats_test(crash/flushes ${CMAKE_CURRENT_SOURCE_DIR}/flushes.bats crash 900)
     qfs_bats_test(crash/log ${CMAKE_CURRENT_SOURCE_DIR}/log.bats crash 1800)
     qfs_bats_test(crash/mixed ${CMAKE_CURRENT_SOURCE_DIR}/mixed.bats crash 1800)
     qfs_bats_test(crash/refused ${CMAKE_CURRENT_SOURCE_DIR}/refused.bats crash 900)

@@ -172,7 +172,7 @@ static int give_name(struct backup *b)
     const time_t now = time(NULL);
     char date[32];
     struct tm tm;
-    int dir, error;
+    int error;
 
     strftime(date, sizeof date, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &tm));
     if (!b->file)
@@ -180,10 +180,7 @@ static int give_name(struct backup *b)
     if (rename(b->temporary, b->file))
         return client_fail(b->c, "cannot make \"%s\": %s", b->file, strerror(errno));
     cleanup_forget(CLEANUP_FILE);
-    dir = open(b->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    error = dir < 0 || fsync(dir) ? errno : 0;
-    if (dir >= 0)
-        close(dir);
+    error = fds_sync_parent(b->file);
     return error ? client_fail(b->c, "cannot sync \"%s\": %s", b->dir, strerror(error)) : 0;
 }
 

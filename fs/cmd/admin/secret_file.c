@@ -63,6 +63,9 @@ int secret_file_deliver(struct client *c, const struct secret_file *f)
     if (f->path && rename(f->temporary, f->path))
         return client_fail(c, "the token is in \"%s\", which cannot be renamed: %s", f->temporary,
                            strerror(errno));
+    if (f->path && fds_sync_parent(f->path))
+        client_warn("a power failure may lose \"%s\", since its directory cannot be synced: %s",
+                    f->path, strerror(errno));
     if (f->path)
         return 0;
     if (!fstat(STDOUT_FILENO, &st) && S_ISREG(st.st_mode) && st.st_mode & (S_IRGRP | S_IROTH))

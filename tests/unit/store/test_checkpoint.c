@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -28,6 +29,7 @@ static struct {
 } held = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
 static _Thread_local bool is_round;
 static int n_files;
+static int early_flushes, late_flushes; /* of the round, before and after it has copied */
 
 /* Goes to a stage, and waits for a later one. */
 static void step(enum stage to, enum stage until)
@@ -74,6 +76,21 @@ bool __wrap_failpoint_hit(const char *name)
     else if (is_round && !strcmp(name, "store.round.flush"))
         step(COPIED, COPIED);
     return held.flush_fails && !strcmp(name, "store.round.flush");
+}
+
+/* SQLite calls these in the place of the C library's. */
+int fsync(int fd)
+{
+    if (is_round && stage_now() == COPIED)
+        late_flushes++;
+    else if (is_round)
+        early_flushes++;
+    return (int)syscall(SYS_fsync, fd);
+}
+
+int fdatasync(int fildes)
+{
+    return fsync(fildes);
 }
 
 static const char *name_of(int n)
@@ -208,6 +225,15 @@ static void an_install_loses_nothing(void **state)
     go_through(*state, install);
 }
 
+static void a_round_flushes_before_and_after_it_copies(void **state)
+{
+    early_flushes = late_flushes = 0;
+    hold_a_round(*state);
+    rest(*state);
+    assert_true(early_flushes > 0);
+    assert_true(late_flushes > 0);
+}
+
 static void a_failed_flush_stops_all_checkpoints(void **state)
 {
     struct kit *k = *state;
@@ -245,6 +271,7 @@ int main(void)
         KIT_TEST(a_copy_loses_nothing),
         KIT_TEST(a_wipe_loses_nothing),
         KIT_TEST(an_install_loses_nothing),
+        KIT_TEST(a_round_flushes_before_and_after_it_copies),
         KIT_TEST(a_failed_flush_stops_all_checkpoints),
         cmocka_unit_test(without_the_guard_a_copy_loses_commits),
     };
