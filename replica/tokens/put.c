@@ -160,7 +160,8 @@ static int commit_file(struct token_server *ts, struct put *put, struct change *
     op->kind = STORE_OP_COMMIT;
     op->new_ino = replica_new_ino(ts->r, STORE_FILE);
     op->mode = 0644;
-    op->valid = STORE_ATTR_MODE | STORE_ATTR_UID | STORE_ATTR_GID | STORE_ATTR_LEASE;
+    op->valid =
+        STORE_ATTR_MODE | STORE_ATTR_UID | STORE_ATTR_GID | STORE_ATTR_LEASE | STORE_ATTR_KILLPRIV;
     op->lease = lease;
     op->edits = c->edits;
     op->n_edits = 2;

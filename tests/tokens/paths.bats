@@ -122,6 +122,18 @@ teardown() { leave_token_test; }
     holds live/conf '1\n'
 }
 
+@test "a file that a token announces loses its set-id bits" {
+    invite --write "$T/up"
+    echo old >"$M1/$T/up"
+    chown 1234 "$M1/$T/up"
+    chmod 6750 "$M1/$T/up"
+    start_stranger announce "$T/up" new --ttl 1h --line line -- tail -f /dev/null
+    wait_until 60 file_is 2 "$T/up" new
+    same 'mode and owner' "$(stat -c '%a %u' "$M2/$T/up")" '750 1234'
+    kill "$job"
+    wait_until 60 test ! -e "$M1/$T/up"
+}
+
 @test "announce keeps a file while its command runs, and only where its token may write" {
     invite --write "$T/services/%h"
     start_stranger announce "$T/services/$T" 10.0.0.7:80 --line line -- tail -f /dev/null
