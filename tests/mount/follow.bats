@@ -87,13 +87,13 @@ layout() { LC_ALL=C ls -A "$live" | sed -E 's/^\.\.[0-9]+\..{6}$/COPY/' | xargs;
     local way note="stat -Lc %Y conf >>$S/seconds"
     mkdir plain && echo 0 >plain/conf
     fails_with 'the reload failed' quorumfs follow --once "$T" plain --plain --state state \
-        --reload "$note; date +%s >>$S/reloaded; grep 0 conf"
-    (($(head -1 reloaded) > $(head -1 seconds))) || fail "the wait came between the two reloads"
+        --reload "$note; grep 0 conf"
+    (($(date +%s) >= $(tail -1 seconds))) || fail "the follower has left a time in the future"
     same "seconds with an original" "$(uniq seconds | wc -l)" 2
     for way in '' --plain; do
         rm -rf seconds "$live"
         once --state state $way
-        echo more >>"$T/conf"
+        echo $(($(<"$T/conf") + 1)) >"$T/conf"
         ends_with 137 '' once --state state $way --reload "$note; kill -9 \$PPID"
         fails_with 'the reload failed' once --state state $way --reload "$note; ! cmp conf $T/conf"
         same "seconds of two switches and their undoing" "$(uniq seconds | wc -l)" 4

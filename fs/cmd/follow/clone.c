@@ -276,3 +276,20 @@ void clone_stamp(const struct changes *changes, struct side *copy)
         (void)utimensat(e.dir, ".", times, 0);
     }
 }
+
+void clone_outdate(const struct side_entry *e, const struct stat *replaced, int64_t *latest_s)
+{
+    struct stat st;
+
+    if (!S_ISREG(replaced->st_mode) || fstatat(e->dir, e->name, &st, AT_SYMLINK_NOFOLLOW) ||
+        st.st_size != replaced->st_size)
+        return;
+    if (st.st_mtime == replaced->st_mtime) {
+        const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, {.tv_sec = st.st_mtime + 1}};
+
+        if (!utimensat(e->dir, e->name, times, AT_SYMLINK_NOFOLLOW))
+            st.st_mtime++;
+    }
+    if (st.st_mtime > *latest_s)
+        *latest_s = st.st_mtime;
+}

@@ -17,6 +17,11 @@ void clone_open_to_owner(int dir, const char *name);
 
 /* These return 0 or an errno. */
 
+/* For a file that was just put back. Caches such as Python's know a file by its size and its time
+ * in whole seconds. If both equal those of `replaced`, it gets the next second: waiting for that
+ * would keep refused files in use. If the size is equal, `latest_s` rises to the file's second,
+ * which the next switch has to avoid. */
+void clone_outdate(const struct side_entry *e, const struct stat *replaced, int64_t *latest_s);
 /* Makes a name with that owner and mode. A directory that exists is kept, and anything else is
  * removed first. */
 int clone_put(const struct side_entry *e, const struct stat *st, struct buf *content);

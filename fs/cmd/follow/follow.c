@@ -291,29 +291,19 @@ static bool go_back(struct follower *f, const struct comparison *k)
 static void await_end_of_second(int64_t second)
 {
     enum { LOOK_MS = 10 };
-    const int64_t until_ns = clock_boottime_ns() + SECOND + 100 * MS;
+    const int64_t until_ns = clock_boottime_ns() + 2 * SECOND + 100 * MS;
 
     while (time(NULL) <= second && clock_boottime_ns() < until_ns)
         (void)poll(NULL, 0, LOOK_MS);
 }
 
-static bool may_reload_old_files(const struct follower *f)
+/* The latest second that clone_outdate has noted since the last call, or 0. */
+static int64_t take_restored_second(struct follower *f)
 {
-    return f->opt.reload.command && (*f->mirror.good || plain_has_originals(&f->plain));
-}
+    const int64_t second = f->plain.c ? f->plain.restored_s : f->mirror.restored_s;
 
-/* Caches such as Python's know a file by its size and its time in whole seconds. So the switch back
- * shares its second neither with the switch that it undoes, nor with the next one. */
-static bool go_back_after_reload(struct follower *f, const struct comparison *k, int64_t switched_s)
-{
-    bool is_back;
-
-    if (!may_reload_old_files(f))
-        return go_back(f, k);
-    await_end_of_second(switched_s);
-    is_back = go_back(f, k);
-    f->went_back_s = clock_realtime_ns() / SECOND;
-    return is_back;
+    f->plain.restored_s = f->mirror.restored_s = 0;
+    return second;
 }
 
 /* A failed reload disturbs the service. So it is tried again only if the good copy could not be
@@ -321,13 +311,11 @@ static bool go_back_after_reload(struct follower *f, const struct comparison *k,
 static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for_good)
 {
     struct mirror *m = &f->mirror;
-    int64_t switched_s;
     int status;
 
     if (!f->plain.c && !f->refusal.len)
         owner_warn_of_readers(k, k->old, "--mode sets another one");
-    await_end_of_second(f->went_back_s);
-    f->went_back_s = 0;
+    await_end_of_second(take_restored_second(f));
     status = mirror_prepare(m, k, rev);
     if (!status) {
         survey_warn_of_links(k);
@@ -342,11 +330,6 @@ static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for
         (void)go_back(f, k);
         return status;
     }
-    switched_s = clock_realtime_ns() / SECOND;
-    /* If the service came up between the two reloads, the revision would get the blame. So the
-     * wait for the way back comes first while the service is not known to run. */
-    if ((f->owes_reload || !*m->good) && may_reload_old_files(f))
-        await_end_of_second(switched_s);
     add_names(&f->changed, k);
     status = reload(f, rev);
     if (!status && f->opt.reload.command && !f->plain.c)
@@ -354,7 +337,7 @@ static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for
     if (!status)
         status = mirror_confirm(m, f->plain.watch.is_on ? k : NULL);
     if (status) {
-        *for_good = go_back_after_reload(f, k, switched_s);
+        *for_good = go_back(f, k);
         f->awaits_service = !*m->good && !*for_good;
         return status;
     }
@@ -562,7 +545,7 @@ static int open_mirror(struct follower *f)
     f->refused_sum = 0;
     if (!status && f->plain.needs_reload && *f->mirror.good)
         note_all_changed(f);
-    if (!status && interrupted && !go_back_after_reload(f, NULL, clock_realtime_ns() / SECOND)) {
+    if (!status && interrupted && !go_back(f, NULL)) {
         client_warn("the last switch was interrupted, and undoing it failed: %s", buf_cstr(c->why));
         buf_clear(c->why);
     }
@@ -739,6 +722,8 @@ int client_follow(struct client *c)
         status = c->option[CLIENT_ONCE] ? follow_once(&f) : follow_for_ever(&f);
     if (f.source)
         f.source->kind->close(f.source);
+    /* The next process must not give a file an earlier time than it has. */
+    await_end_of_second(take_restored_second(&f) - 1);
     buf_fini(&f.refusal);
     buf_fini(&f.warning);
     manifest_fini(&f.changed);

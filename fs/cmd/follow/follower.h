@@ -25,7 +25,6 @@ struct follower {
     bool owes_reload;     /* the good copy is back, and its reload has failed */
     int64_t reported_ns;
     int64_t started_ns;
-    int64_t went_back_s; /* when it last undid a switch that the service may have loaded */
     int64_t owed_ns;     /* since when it owes that */
     bool awaits_service; /* its first reload has failed */
     bool has_warned_of_parent;

@@ -279,6 +279,22 @@ static void stamp(struct mirror *m, const char *copy, const struct comparison *k
     side_forget(&side);
 }
 
+static void outdate(struct mirror *m, const char *refused, const struct comparison *k)
+{
+    struct side old = side_of(m, refused, k->old->top), good = side_of(m, m->good, k->old->top);
+
+    for (size_t i = 0; i < k->changes.n; i++) {
+        const char *path = k->changes.list[i].path;
+        struct side_entry e;
+        struct stat replaced;
+
+        if (!side_stat(&old, path, &e, &replaced) && !side_find(&good, path, &e))
+            clone_outdate(&e, &replaced, &m->restored_s);
+    }
+    side_forget(&old);
+    side_forget(&good);
+}
+
 /* Renames the link `link` of the shelf over ..data. It names `copy`. The files that differ get the
  * time twice: a service that loads them at any moment has to find them newer than its last load.
  * 0 or an errno. */
@@ -294,6 +310,8 @@ static int bring_in(struct mirror *m, const char *copy, const char *link,
     if (error || fsync(m->fd) || renameat(m->shelf.fd, link, m->fd, MIRROR_DATA))
         return error ? error : errno;
     stamp(m, copy, k);
+    if (is_copy(old) && !strcmp(copy, m->good))
+        outdate(m, old, k);
     if (fsync(m->fd))
         return errno;
     if (is_copy(old) && strcmp(old, copy) != 0)

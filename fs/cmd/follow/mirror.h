@@ -47,6 +47,7 @@ struct mirror {
     bool draft_tried;             /* for this good copy */
     bool links_differ;            /* the next switch has to make or remove links at the top */
     uint64_t good_sum, next_sum;  /* edits.h */
+    int64_t restored_s;           /* see clone_outdate */
 };
 
 /* Makes and locks the directory. `interrupted`: the last switch was not confirmed, and the caller

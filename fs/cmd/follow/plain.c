@@ -269,6 +269,7 @@ static int restore_original(struct install *in, const struct manifest_entry *x,
                             const struct side_entry *e)
 {
     const struct side_entry temporary = {.dir = e->dir, .name = temporary_name(in, x->path)};
+    struct stat replaced;
     int error = copy_original(
         in, &(struct side_entry){.dir = AT_FDCWD, .name = plain_saved_path(in, x->saved, x->path)},
         &temporary);
@@ -277,6 +278,8 @@ static int restore_original(struct install *in, const struct manifest_entry *x,
         error = flush_name(e->dir, temporary.name, false);
     if (error && error != ELOOP)
         return error;
+    if (!fstatat(e->dir, e->name, &replaced, AT_SYMLINK_NOFOLLOW))
+        clone_outdate(&temporary, &replaced, &in->p->restored_s);
     if (renameat(e->dir, temporary.name, e->dir, e->name))
         return errno;
     note_change(in, x->path);
@@ -347,18 +350,22 @@ static int stage(struct install *in, const struct step *s)
 static int rename_into_place(struct install *in, const struct step *s)
 {
     struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}};
+    struct stat replaced = {0};
     struct side_entry e;
     const int error = side_find(&in->target, s->path, &e);
 
     if (error || S_ISDIR(s->wanted.st_mode))
         return error;
     (void)FAILPOINT("plain.rename");
+    if (in->is_way_back)
+        (void)fstatat(e.dir, e.name, &replaced, AT_SYMLINK_NOFOLLOW);
     if ((S_ISDIR(s->found) && unlinkat(e.dir, e.name, AT_REMOVEDIR)) ||
         renameat(e.dir, temporary_name(in, s->path), e.dir, e.name))
         return errno;
     note_change(in, s->path);
     clock_gettime(CLOCK_REALTIME, &times[1]);
     (void)utimensat(e.dir, e.name, times, AT_SYMLINK_NOFOLLOW);
+    clone_outdate(&e, &replaced, &in->p->restored_s);
     return 0;
 }
 
@@ -693,7 +700,7 @@ static int find_foreign(void *data, int dir, const char *name)
     return manifest_find(data, name) ? 0 : EEXIST;
 }
 
-bool plain_has_originals(const struct plain *p)
+static bool has_originals(const struct plain *p)
 {
     for (const struct manifest_entry *x = p->manifest.entries; x; x = x->hh.next)
         if (x->saved)
@@ -706,7 +713,7 @@ int plain_uninstall(struct plain *p, bool *has_changed, bool *has_restored)
     struct install in;
     int status;
 
-    *has_restored = plain_has_originals(p);
+    *has_restored = has_originals(p);
     *has_changed = *has_restored ||
                    (p->manifest.entries &&
                     walk_entries(AT_FDCWD, p->manifest.root, find_foreign, &p->manifest) == EEXIST);

@@ -21,6 +21,7 @@ struct plain {
     struct manifest manifest;
     struct manifest *changed; /* gets the names that change in DIR */
     bool needs_reload;        /* the service may have other files than DIR has */
+    int64_t restored_s;       /* see clone_outdate */
     bool good_has_mode;       /* the good copy was installed with --mode */
     bool good_preserves;      /* and with --preserve */
 
@@ -43,7 +44,6 @@ int plain_find_root(struct plain *p, bool is_file, const char **name);
  */
 int plain_install(struct plain *p, const struct mirror *m, const struct comparison *k);
 int plain_restore(struct plain *p, const struct mirror *m);
-bool plain_has_originals(const struct plain *p);
 /* For a first revision that has failed: removes its files, and puts back those that it has
  * replaced. If DIR had none of its own, all stays. */
 int plain_uninstall(struct plain *p, bool *has_changed, bool *has_restored);
