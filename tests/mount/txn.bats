@@ -554,6 +554,11 @@ version f/.. = 0
 version f 3
 version f = x
 version f = -1
+lock l != 1
+lock .l = 1
+lease f != l
+lease f = a/b
+absent "f\x00"
 version f = 99999999999999999999
 version f == 1
 exists

@@ -33,7 +33,7 @@ qfs_member_test(test_inbox)
 qfs_slow_tests(replica/test_inbox/readers_beyond_the_limit_are_not_served
     replica/test_inbox/the_place_of_a_silent_sender_goes_to_a_new_one)
 target_link_libraries(test_inbox PRIVATE PkgConfig::PROTOBUFC)
-foreach(program test_copy test_keepalive test_read_lease test_reports test_token_expiry test_turns) # each stands in for the rest of a member
+foreach(program test_announce test_copy test_keepalive test_read_lease test_reports test_tenure test_token_expiry test_turns) # each stands in for the rest of a member
     qfs_member_test(${program})
     target_link_libraries(${program} PRIVATE PkgConfig::RAFT PkgConfig::LIBUV PkgConfig::PROTOBUFC)
 endforeach()
@@ -44,6 +44,17 @@ foreach(function tls_peer_key store_glance replica_members_line tell_used visito
     target_link_options(test_token_expiry PRIVATE LINKER:--wrap=${function})
 endforeach()
 target_link_libraries(test_token_expiry PRIVATE store_kit PkgConfig::OPENSSL)
+foreach(function guard_term guard_commit guard_applied guard_settled guard_voters rounds_lead
+        rounds_promised rounds_confirmed rounds_renew rounds_wait life_news_take
+        loop_wake keepalive_answered submit_internal)
+    target_link_options(test_tenure PRIVATE LINKER:--wrap=${function})
+endforeach()
+foreach(function replica_barrier replica_lease_renew replica_accepts replica_new_ino
+        replica_submit tell_directories store_leases store_list visitor_send
+        visitor_refuse)
+    target_link_options(test_announce PRIVATE LINKER:--wrap=${function})
+endforeach()
+target_link_libraries(test_announce PRIVATE store_kit PkgConfig::OPENSSL)
 target_link_options(test_keepalive PRIVATE LINKER:--wrap=loop_wake,--wrap=replica_alone,--wrap=store_glance,--wrap=submit_internal)
 target_link_options(test_copy PRIVATE LINKER:--wrap=replica_export,--wrap=replica_passing_file,--wrap=peer_guest_send)
 target_link_options(test_turns PRIVATE LINKER:--wrap=guard_propose,--wrap=raft_state,--wrap=room_admits,--wrap=room_allow,--wrap=applier_full,--wrap=forward_aim)

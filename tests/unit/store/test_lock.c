@@ -888,6 +888,7 @@ static void nonsense_is_refused(void **state)
         {.kind = STORE_OP_LOCK, .ino = 44, .request = 1, .flags = STORE_LOCK_RANGE, .first = -1, .last = 4},
         {.kind = STORE_OP_LOCK, .ino = 44, .request = 1, .flags = STORE_LOCK_WHOLE | STORE_LOCK_WAITING},
         {.kind = STORE_OP_LOCK, .ino = 44, .request = 1, .flags = STORE_LOCK_WHOLE | 32},
+        {.kind = STORE_OP_LOCK, .ino = UINT64_MAX, .request = 1, .flags = STORE_LOCK_WHOLE},
         {.kind = STORE_OP_UNLOCK, .ino = 44, .flags = 0},
         {.kind = STORE_OP_UNLOCK, .ino = 44, .flags = STORE_LOCK_RANGE | STORE_LOCK_WAITING},
     };
@@ -930,6 +931,58 @@ static void the_next_level_lets_them_pass(void **state)
     are(k, "1s0-9 2x0-99? 3s0-9 4x50-59 ");
 }
 
+static void a_name_and_a_value_may_reach_their_limits(void **state)
+{
+    struct kit *k = *state;
+    char name[STORE_LOCK_NAME_MAX + 2] = "", value[STORE_LOCK_VALUE_MAX + 1] = "";
+
+    memset(name, 'n', sizeof name - 1);
+    memset(value, 'v', sizeof value - 1);
+    assert_int_equal(named(k, name, 1, 1, EX), QE_INVAL);
+    assert_int_equal(named(k, name + 1, 1, 2, EX), 0);
+    assert_int_equal(proclaim(k, name + 1, 1, k->res.rev, value), 0);
+}
+
+/* The store keeps the rows of the last lock in memory if they are many. */
+static void a_lock_with_many_holders_is_not_taken_for_a_similar_one(void **state)
+{
+    const struct store_op pairs[][2] = {
+        {{.flags = STORE_LOCK_NAMED, .name = B("aa")}, {.flags = STORE_LOCK_NAMED, .name = B("ab")}},
+        {{.flags = STORE_LOCK_NAMED, .name = B("bb")}, {.flags = STORE_LOCK_NAMED, .name = B("b")}},
+        {{.flags = STORE_LOCK_WHOLE, .ino = 44}, {.flags = STORE_LOCK_RANGE, .ino = 44}},
+        {{.flags = STORE_LOCK_WHOLE, .ino = 48}, {.flags = STORE_LOCK_WHOLE, .ino = 52}},
+    };
+
+    for (size_t i = 0; i < 10 * (sizeof pairs / sizeof *pairs); i++) {
+        const bool is_other = i % 10 == 9;
+        struct store_op op = pairs[i / 10][is_other];
+
+        op.kind = STORE_OP_LOCK;
+        op.owner = op.request = i + 1;
+        op.flags |= is_other ? EX : SH;
+        assert_int_equal(as_op(*state, &op), 0);
+    }
+}
+
+static void a_wait_or_another_lock_does_not_allow_a_commit(void **state)
+{
+    struct kit *k = *state;
+    const struct store_edit edit = {.kind = STORE_EDIT_APPEND, .bytes = B("x")};
+    struct store_op op = {.kind = STORE_OP_COMMIT, .edits = &edit, .n_edits = 1};
+
+    assert_int_equal(kit_put(k, STORE_ROOT_INO, "f", "1"), 0);
+    op.ino = k->res.ino;
+    assert_int_equal(range_on(k, op.ino, 1, 1, 0, 9, EX), 0);
+    assert_int_equal(range_on(k, op.ino, 2, 2, 0, 9, EX), QE_QUEUED);
+    assert_int_equal(range_on(k, op.ino + 4, 2, 3, 0, 9, EX), 0);
+    op.owner = 1;
+    op.flags = STORE_LOCK_WHOLE;
+    assert_int_equal(as_op(k, &op), QE_STALE);
+    op.owner = 2;
+    op.flags = STORE_LOCK_RANGE;
+    assert_int_equal(as_op(k, &op), QE_STALE);
+}
+
 #define LOCK_TEST(f) cmocka_unit_test_setup_teardown(f, setup, kit_teardown)
 #define LOCK_TEST_AT_1(f) cmocka_unit_test_setup_teardown(f, setup_at_1, kit_teardown)
 
@@ -970,6 +1023,9 @@ int main(void)
         LOCK_TEST(a_command_may_require_a_token),
         LOCK_TEST(a_commit_under_a_lock_that_was_lost_is_stale),
         LOCK_TEST(nonsense_is_refused),
+        LOCK_TEST(a_name_and_a_value_may_reach_their_limits),
+        LOCK_TEST(a_lock_with_many_holders_is_not_taken_for_a_similar_one),
+        LOCK_TEST(a_wait_or_another_lock_does_not_allow_a_commit),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
