@@ -659,6 +659,22 @@ as_nobody() { setpriv --reuid=65534 --regid=65534 --clear-groups "$@"; }
     cmp "$S/lines" "$Q/txn/a/require"
 }
 
+@test "a condition on a file's lease needs the right to read it" {
+    chmod 755 .
+    (umask 077 && echo 1 >private)
+    as_nobody mkdir "$Q/txn/n"
+    fails_with 'Permission denied' as_nobody bash -c "echo 'lease $t/private = l' > $Q/txn/n/require"
+}
+
+@test "a message has at most 255 bytes, and does not change after the commit" {
+    begin a
+    printf '%0255d\r\n' 1 >"$Q/txn/a/message"
+    fails_with 'Invalid argument' x "printf %0256d 2 >$Q/txn/a/message"
+    commit a
+    fails_with 'Stale file handle' x "echo late >$Q/txn/a/message"
+    same message "$(cat "$Q/txn/a/message")" "$(printf %0255d 1)"
+}
+
 @test "sixteen are open at most" {
     local i
     for i in $(seq 16); do mkdir "$Q/txn/m$i"; done

@@ -1,5 +1,6 @@
 /* What is taken in for inotify: changes that were too many, or that an installed database brought. The store is a real one; there are no workers,
  * so each change that would be told is counted as failed. */
+#include <errno.h>
 #include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -204,6 +205,116 @@ static void an_unanswered_change_does_not_hold_up_the_next_batch(void **state)
     assert_int_equal(f->r->stats.failed, 2);
 }
 
+/* Takes in the kit's last command. The items wait, since the root is held. */
+static int64_t take_in(struct fixture *f, uint32_t member, int err)
+{
+    assert_int_equal(err, 0);
+    changed_by(f, member);
+    if (member == KIT_MEMBER)
+        replay_answered(&f->fs, f->kit->res.rev, PENDING_ANNOUNCED);
+    replay_woken(&f->fs);
+    return f->kit->res.rev;
+}
+
+static void a_waiting_removal_counts_until_a_local_change_takes_its_name(void **state)
+{
+    struct fixture *f = *state;
+    const uint64_t moved = known_dir(f, "a"), replaced = known_dir(f, "b");
+    int64_t rev;
+
+    replay_queue_hold(&f->r->queue, ROOT);
+    rev = take_in(f, OTHER_MEMBER, kit_rename(f->kit, ROOT, "a", ROOT, "b", 0));
+    assert_true(replay_will_delete(&f->fs, replaced));
+    assert_false(replay_will_delete(&f->fs, moved));
+    take_in(f, KIT_MEMBER, kit_chmod(f->kit, moved, 0700));
+    assert_false(replay__overtaken(f->r, ROOT, "b", rev));
+    rev = take_in(f, KIT_MEMBER, kit_rmdir(f->kit, ROOT, "b"));
+    assert_true(replay__overtaken(f->r, ROOT, "b", rev - 1));
+    assert_false(replay__overtaken(f->r, ROOT, "b", rev));
+    assert_false(replay__overtaken(f->r, moved, "b", rev - 1));
+    take_in(f, KIT_MEMBER, kit_mkdir(f->kit, ROOT, "b"));
+    assert_true(replay__overtaken(f->r, ROOT, "b", rev));
+}
+
+static void changes_that_resemble_a_replacement_or_an_exchange_stay_apart(void **state)
+{
+    static const char *const steps[][2] = {{"a"}, {"b", "x"}, {"c", "b"}, {"b", "y"}};
+    struct fixture *f = *state;
+    struct store_op ops[4];
+
+    for (size_t i = 0; i < 3; i++)
+        known_dir(f, steps[i][0]);
+    for (size_t i = 0; i < 4; i++) {
+        ops[i] = (struct store_op){.kind = STORE_OP_RMDIR, .parent = ROOT, .name = kit_str(steps[i][0])};
+        if (!steps[i][1])
+            continue;
+        ops[i].kind = STORE_OP_RENAME;
+        ops[i].parent2 = ROOT;
+        ops[i].name2 = kit_str(steps[i][1]);
+    }
+    replay_queue_hold(&f->r->queue, ROOT);
+    take_in(f, OTHER_MEMBER, kit_ops(f->kit, ops, 4));
+    assert_int_equal(f->r->queue.n, 4);
+    assert_int_equal(kit_rename(f->kit, ROOT, "x", ROOT, "z", 0), 0);
+    changed_by(f, OTHER_MEMBER);
+    assert_int_equal(kit_rename(f->kit, ROOT, "z", ROOT, "x", 0), 0);
+    changed_by(f, OTHER_MEMBER);
+    assert_int_equal(kit_rmdir(f->kit, ROOT, "x"), 0);
+    changed_by(f, OTHER_MEMBER);
+    take_in(f, OTHER_MEMBER, kit_rename(f->kit, ROOT, "y", ROOT, "x", 0));
+    assert_int_equal(f->r->queue.n, 8);
+}
+
+static void a_workers_error_decides_how_often_a_change_is_tried(void **state)
+{
+    static const struct {
+        int error;
+        bool is_repeated, fails;
+    } rows[] = {
+        {ECANCELED, true}, {ENOENT, true}, {EISDIR, true}, {ENOTDIR, true}, {ELOOP, true}, {EXDEV},
+        {EEXIST, true, true}, {ETIMEDOUT, true, true}, {EIO, true, true}, {EACCES, false, true},
+    };
+    struct fixture *f = *state;
+    const struct replay_item item = {.kind = REPLAY_MKDIR, .parent = ROOT, .ino = known_dir(f, "d")};
+    struct inode *root = inode_find(&f->fs, ROOT);
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct replay_frame frame = {0};
+        int tries = 0;
+
+        f->r->stats.failed = 0;
+        root->untold = false;
+        replay__add(f->r, &item, "d", 1, "", 0);
+        for (; tries < 1000 && (frame.item = replay_queue_take(&f->r->queue)); tries++)
+            replay__reported(f->r, &frame, rows[i].error);
+        assert_int_equal(tries, rows[i].is_repeated ? REPLAY_TRIES_MAX + 1 : 1);
+        assert_int_equal(f->r->stats.failed, rows[i].fails);
+        assert_true(root->untold);
+    }
+}
+
+static void a_rename_is_not_told_when_local_changes_have_taken_both_names(void **state)
+{
+    struct fixture *f = *state;
+    struct replay_frame frame = {0};
+    struct replay_item *item;
+    struct buf order = {0};
+
+    known_dir(f, "a");
+    replay_queue_hold(&f->r->queue, ROOT);
+    take_in(f, OTHER_MEMBER, kit_rename(f->kit, ROOT, "a", ROOT, "b", 0));
+    replay_queue_let_go(&f->r->queue, ROOT);
+    item = replay_queue_take(&f->r->queue);
+    take_in(f, KIT_MEMBER, kit_mkdir(f->kit, ROOT, "a"));
+    assert_int_equal(replay__plan(f->r, item, &frame, &order), 0);
+    assert_int_equal(frame.kind, REPLAY_MKDIR);
+    take_in(f, KIT_MEMBER, kit_rename(f->kit, ROOT, "b", ROOT, "c", 0));
+    assert_int_equal(replay__plan(f->r, item, &frame, &order), QE_CANCELED);
+    buf_fini(&order);
+    buf_fini(&frame.list);
+    buf_fini(&frame.names);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -214,6 +325,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(compacted_changes_are_found_by_comparing, setup, teardown),
         cmocka_unit_test_setup_teardown(a_second_database_hides_nothing_of_the_first, setup, teardown),
         cmocka_unit_test_setup_teardown(an_unanswered_change_does_not_hold_up_the_next_batch, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_waiting_removal_counts_until_a_local_change_takes_its_name, setup, teardown),
+        cmocka_unit_test_setup_teardown(changes_that_resemble_a_replacement_or_an_exchange_stay_apart, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_workers_error_decides_how_often_a_change_is_tried, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_rename_is_not_told_when_local_changes_have_taken_both_names, setup, teardown),
     };
 
     return cmocka_run_group_tests_name("replay_intake", tests, NULL, NULL);
