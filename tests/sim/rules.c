@@ -621,6 +621,29 @@ static bool only_a_new_term_outdates_a_fetch(void)
     return wanted_index == 12;
 }
 
+static uint64_t marker_for_copy_at(uint64_t applied)
+{
+    begin(2, 3, 1, NULL, 0);
+    m->guard->hooks.install = note_install;
+    receive_entries(2, 2, 1, 1, 0, 0);
+    receive_marker(2, 5);
+    receive_marker(2, 7);
+    receive_marker(2, 9);
+    m->guard->store.applied = m->fsm.applied = applied;
+    guard_install_release(m->guard);
+    return guard_snapshot_index(m->guard);
+}
+
+static bool a_new_copy_gets_the_last_marker(void)
+{
+    return marker_for_copy_at(9) == 9;
+}
+
+static bool an_old_copy_gets_the_first_marker(void)
+{
+    return marker_for_copy_at(8) == 5;
+}
+
 /* The leader repeats an entry that our marker covers. */
 static bool entries_below_the_marker_are_known(void)
 {
@@ -933,6 +956,8 @@ static const struct {
     {"a_member_that_fetches_gets_no_entries", 0, a_member_that_fetches_gets_no_entries},
     {"entries_follow_an_earlier_marker", 0, entries_follow_an_earlier_marker},
     {"only_a_new_term_outdates_a_fetch", 0, only_a_new_term_outdates_a_fetch},
+    {"a_new_copy_gets_the_last_marker", 0, a_new_copy_gets_the_last_marker},
+    {"an_old_copy_gets_the_first_marker", 0, an_old_copy_gets_the_first_marker},
     {"entries_below_the_marker_are_known", GUARD_TRIM, entries_below_the_marker_are_known},
     {"who_is_full_takes_no_entries", GUARD_FULL, who_is_full_takes_no_entries},
     {"markers_meet_truncations_and_installs", 0, markers_meet_truncations_and_installs},
