@@ -64,6 +64,11 @@ bool proc_is_dying(pid_t tid)
     return program_of(tid)->is_dying;
 }
 
+pid_t proc_tgid(pid_t tid)
+{
+    return tid;
+}
+
 bool proc_exists(pid_t tgid)
 {
     return tgid != 0;
