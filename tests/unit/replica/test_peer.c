@@ -125,6 +125,9 @@ static void a_ping_is_answered(void **state)
     assert_true(at.round_trip_ns < INT64_C(5000000000));
 }
 
+/* Whole structs cannot be compared, since their padding may differ. */
+#define assert_arrived(i, field) assert_int_equal(nodes[2].heard[i].raft.field, all[i].field)
+
 static void every_message_of_libraft_arrives_as_it_was(void **state)
 {
     const struct raft_message all[] = {
@@ -146,12 +149,26 @@ static void every_message_of_libraft_arrives_as_it_was(void **state)
         assert_int_equal(nodes[2].heard[i].raft.type, all[i].type);
         assert_int_equal(nodes[2].heard[i].raft.server_id, 1);
     }
-    assert_memory_equal(&nodes[2].heard[0].raft.request_vote, &vote.request_vote, sizeof vote.request_vote);
+    assert_arrived(0, request_vote.version);
+    assert_arrived(0, request_vote.term);
+    assert_arrived(0, request_vote.candidate_id);
+    assert_arrived(0, request_vote.last_log_index);
+    assert_arrived(0, request_vote.last_log_term);
+    assert_arrived(0, request_vote.disrupt_leader);
+    assert_arrived(0, request_vote.pre_vote);
     assert_int_equal(nodes[2].heard[1].raft.request_vote_result.term, 8);
     assert_true(nodes[2].heard[1].raft.request_vote_result.vote_granted);
     assert_int_equal(nodes[2].heard[1].raft.request_vote_result.pre_vote, false);
-    assert_memory_equal(&nodes[2].heard[2].raft.append_entries_result, &all[2].append_entries_result, sizeof all[2].append_entries_result);
-    assert_memory_equal(&nodes[2].heard[3].raft.timeout_now, &all[3].timeout_now, sizeof all[3].timeout_now);
+    assert_arrived(2, append_entries_result.version);
+    assert_arrived(2, append_entries_result.term);
+    assert_arrived(2, append_entries_result.rejected);
+    assert_arrived(2, append_entries_result.last_log_index);
+    assert_arrived(2, append_entries_result.features);
+    assert_arrived(2, append_entries_result.capacity);
+    assert_arrived(3, timeout_now.version);
+    assert_arrived(3, timeout_now.term);
+    assert_arrived(3, timeout_now.last_log_index);
+    assert_arrived(3, timeout_now.last_log_term);
     assert_int_equal(nodes[2].heard[4].raft.append_entries.leader_commit, 5);
     assert_null(nodes[2].heard[4].raft.append_entries.entries);
 }

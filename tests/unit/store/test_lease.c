@@ -125,7 +125,12 @@ static void a_lease_is_granted_by_name(void **state)
     assert_int_equal(store_lease(k->r, "web1", &l), 0);
     assert_true(l.id == id && l.owner == 1000 && l.ttl_ns == 60 * S && l.left_ns == 0 && l.renewed == k->index && !strcmp(l.name, "web1"));
     assert_int_equal(store_lease_by_id(k->r, id, &same), 0);
-    assert_memory_equal(&l, &same, sizeof l);
+    assert_string_equal(same.name, l.name);
+    assert_int_equal(same.id, l.id);
+    assert_int_equal(same.owner, l.owner);
+    assert_int_equal(same.ttl_ns, l.ttl_ns);
+    assert_int_equal(same.left_ns, l.left_ns);
+    assert_int_equal(same.renewed, l.renewed);
     assert_int_equal(store_lease(k->r, "web2", &l), QE_NOENT);
     assert_int_equal(store_lease_by_id(k->r, id + 1, &l), QE_NOENT);
     assert_int_equal(kit_glance(k).n_leases, 1);
