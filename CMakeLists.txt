@@ -110,6 +110,9 @@ target_compile_definitions(qfs_flags INTERFACE _GNU_SOURCE _FILE_OFFSET_BITS=64
     QFS_VERSION="${PROJECT_VERSION}" $<$<BOOL:${QFS_FAILPOINTS}>:QFS_FAILPOINTS>)
 target_compile_options(qfs_flags INTERFACE -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes
     -Wformat=2 -Wno-missing-field-initializers $<$<BOOL:${QFS_WERROR}>:-Werror> -fno-omit-frame-pointer)
+# Without optimization, gcc does not know the ranges of values. clang lacks this option.
+target_compile_options(qfs_flags INTERFACE
+    $<$<AND:$<C_COMPILER_ID:GNU>,$<CONFIG:Debug>>:-Wno-format-truncation>)
 if(QFS_HARDEN) # what dpkg-buildflags gives with hardening=+all, and the stack probes of Debian 13
     target_compile_options(qfs_flags INTERFACE -fPIE -fstack-protector-strong -fstack-clash-protection
         -Werror=format-security -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)

@@ -93,7 +93,7 @@ _Noreturn void world_fail(const struct member *m, const char *fmt, ...) __attrib
 
 /* ---- Disk: disk.c -------------------------------------------------------------------------------------------------------- */
 
-struct disk_entry { uint64_t index, term; unsigned short type; size_t len; void *data; };
+struct disk_entry { uint64_t index, term; enum raft_entry_type type; size_t len; void *data; };
 struct disk_conf { unsigned n; struct { uint64_t id; int role; } servers[MEMBERS_MAX]; };
 struct disk_snapshot { uint64_t index, term, conf_index; struct disk_conf conf; size_t len; uint8_t data[64]; };
 struct disk_op;
