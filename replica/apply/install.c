@@ -275,12 +275,13 @@ void install_switch(struct replica *r)
 
 /* ---- Answers and time ---------------------------------------------------------------------------------------------------- */
 
-/* A member cannot serve without the copy, so its own database makes room if that helps. */
-static void make_room(struct replica *r, int64_t bytes)
+/* A member cannot serve without the copy, so its own database makes room if that helps.
+ * `free_bytes` is from before the attempt: space that has come since may suffice by itself. */
+static void make_room(struct replica *r, int64_t bytes, int64_t free_bytes)
 {
     const int64_t own = dir_database_bytes(r->dir.path);
 
-    if (r->id.is_reader || own == 0 || disk_free_bytes(r, NULL) + own < bytes + INSTALL_SPARE_BYTES)
+    if (r->id.is_reader || own == 0 || free_bytes + own < bytes + INSTALL_SPARE_BYTES)
         return;
     log_warn("replica", "the copy does not fit beside the database in \"%s\": that one is removed first", r->dir.pin.name);
     atomic_store(&r->applier.discards, true);
@@ -298,6 +299,7 @@ static bool leaves_room(struct replica *r)
 static void take_info(struct replica *r, const Qfs__CopyInfo *m)
 {
     struct install *in = &r->install;
+    const int64_t free_bytes = r->id.is_reader ? 0 : disk_free_bytes(r, NULL);
     int err = fetch_info(&in->fetch, m);
 
     if (err == QE_AGAIN)
@@ -312,8 +314,9 @@ static void take_info(struct replica *r, const Qfs__CopyInfo *m)
         thank(r);
     if (err) {
         give_up(r, "its copy", err);
+        (void)FAILPOINT("replica.install.refused");
         if (err == QE_DISKFULL && !m->err)
-            make_room(r, (int64_t)m->bytes);
+            make_room(r, (int64_t)m->bytes, free_bytes);
         return;
     }
     in->at = INSTALL_FETCHING;

@@ -64,7 +64,20 @@ fall_behind() { # member 3 misses more than the log keeps for it
 
 is_small() { (($(stat -c %s "$(database_of "$1")") < 20 << 20)); }
 
-# Neither history nor the voter's own database can make room for the copy.
+failed_fetches() { grep -c 'its copy: no space left' "$M3.log"; }
+fetch_fails_again() { (($(failed_fetches) > $1)); }
+
+hold_after_failed_fetch() {
+    local before
+    member_stop 3
+    before=$(failed_fetches)
+    touch "$QFS_ROOT/hold"
+    QUORUMFS_FAILPOINTS=replica.install.refused=hold:$QFS_ROOT/hold on 3 daemon_launch
+    wait_until 120 fetch_fails_again "$before"
+}
+
+# Neither history nor the voter's own database can make room for the copy. So that database stays,
+# even if the room comes just after a fetch has failed.
 # bats test_tags=slow
 @test "a voter that cannot catch up does not count, and health says why" {
     echo wipe >"$M1/.quorum/compact"
@@ -76,7 +89,9 @@ is_small() { (($(stat -c %s "$(database_of "$1")") < 20 << 20)); }
     members_start 3
     wait_until 60 health_has 1 '^member 3: it cannot catch up.*no space left'
     same may_fail "$(said_by 1 may_fail)" 0
+    hold_after_failed_fetch
     make_room 3
+    rm "$QFS_ROOT/hold"
     wait_until 120 cmp -s "$M1/$T" "$M3/$T"
     may_fail_becomes 1
 }
