@@ -129,4 +129,5 @@ judge() {
     openssl x509 -in ca.pem -outform DER -out "$M1/ca/binary.crt"
     fails_with 'PEM format' follow_recipe
     fails_with 'PEM format' deliver 022 team/text.crt text
+    fails_with 'bad end line' deliver 022 two.crt "$(cat ca.pem && head -3 ca.pem)"
 }
