@@ -138,8 +138,12 @@ def progress_notify() -> None:
     """A quiet watcher that asks for it hears of revisions that have changed other keys."""
     quiet: Message = {"key": b64(PREFIX + "quiet"), "range_end": ""}
     asking = {"create_request": {**quiet, "watch_id": 5, "progress_notify": True}}
-    watch = Watch(asking, **quiet)
-    expect("the second watcher", watch.next()["watch_id"], "5")
+    future = {
+        "create_request": {**asking["create_request"], "watch_id": 4, "start_revision": 2**40}
+    }
+    watch = Watch(future, asking, **quiet)
+    expect("the watcher that starts in the future", watch.next()["watch_id"], "4")
+    expect("the last watcher", watch.next()["watch_id"], "5")
     rev = put(["other"])
     while revision(report := watch.next()) < rev:
         pass
@@ -202,8 +206,8 @@ def pages() -> None:
 
 
 @contextlib.contextmanager
-def as_nobody() -> Iterator[None]:
-    os.seteuid(65534)
+def as_nobody(uid: int = 65534) -> Iterator[None]:
+    os.seteuid(uid)
     try:
         yield
     finally:
@@ -376,7 +380,13 @@ def hidden_keys_of_lease() -> None:
 
 def lease_of_another() -> None:
     os.chown(".", 65534, 65534)
-    lease = {"ID": call("lease/grant", {"TTL": 1000})["ID"]}
+    lease_is_private({"ID": call("lease/grant", {"TTL": 1000})["ID"]})
+    with as_nobody(65533):
+        lease = {"ID": call("lease/grant", {"TTL": 1000})["ID"]}
+    lease_is_private(lease)
+
+
+def lease_is_private(lease: Message) -> None:
     requests: dict[str, Message] = {
         "lease/keepalive": lease,
         "lease/revoke": lease,
