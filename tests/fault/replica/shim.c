@@ -14,6 +14,9 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+/* AddressSanitizer calls mkdir for its log_path before it has mapped its own memory. */
+#define UNSANITIZED __attribute__((no_sanitize_address))
+
 static atomic_int left; /* counted calls until the one that fails; 0: not armed, or fired */
 static atomic_bool fired;
 static int failure;     /* errno, set before `left` */
@@ -43,7 +46,7 @@ const char *shim_what(void)
 }
 
 /* True: this call fails. */
-static bool hit(const char *name)
+UNSANITIZED static bool hit(const char *name)
 {
     int n = atomic_load(&left);
 
@@ -76,7 +79,7 @@ static bool hit_fd(const char *name, int fd)
 
 #define REAL(name) ((__typeof__(&name))real(#name))
 
-static void *real(const char *name)
+UNSANITIZED static void *real(const char *name)
 {
     void *f = dlsym(RTLD_NEXT, name);
 
@@ -143,7 +146,7 @@ int unlink(const char *path)
     return hit("unlink") ? -1 : REAL(unlink)(path);
 }
 
-int mkdir(const char *path, mode_t mode)
+UNSANITIZED int mkdir(const char *path, mode_t mode)
 {
     return hit("mkdir") ? -1 : REAL(mkdir)(path, mode);
 }
