@@ -10,5 +10,6 @@ bats --print-output-on-failure --timing --filter "^($child|$splice)\$" version.b
 awake='^a caller that is never seen asleep '
 [ "$(bats --count --filter "$awake" barrier.bats)" = 1 ]
 bats --print-output-on-failure --timing --filter "$awake" barrier.bats
-../lib/tier.sh kernel.bats
-../lib/tier.sh bystander.bats
+../lib/tier.sh untagged kernel.bats
+../lib/tier.sh untagged bystander.bats
+[ -z "${QFS_LONG:-}" ] || ../lib/tier.sh long bystander.bats
