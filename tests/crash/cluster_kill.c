@@ -416,7 +416,7 @@ int main(int argc, char **argv)
     printf("%d rounds, seed %u\n", rounds, seed);
     fflush(stdout);
     srandom(seed);
-    snprintf(top, sizeof top, "%s/cluster_kill.XXXXXX", getenv("TMPDIR") ? getenv("TMPDIR") : "/tmp");
+    snprintf(top, sizeof top, "%s/cluster_kill.XXXXXX", tier_tmpdir());
     sh = mmap(NULL, sizeof *sh, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (sh == MAP_FAILED || !mkdtemp(top))
         FAIL("no memory, or no directory");

@@ -233,6 +233,7 @@ check_machine() {
     local why=
     [ -c /dev/fuse ] || why="there is no /dev/fuse: load the fuse module, or start the container with --device /dev/fuse"
     [ "$(id -u)" = 0 ] || [ -n "${QFS_GUEST:-}" ] || why="the tests mount filesystems: run them as root"
+    [[ $TMPDIR != *[[:space:]]* ]] || why="TMPDIR is \"$TMPDIR\": the tests need a path without spaces"
     [ -z "$why" ] || fail "$why"
 }
 
@@ -379,6 +380,7 @@ log_check() {
 
 # root_file: the temporary directory of a file of tests, which a guard removes, with all mounts and processes, whatever happens.
 root_file() {
+    TMPDIR=$(realpath -e -- "$TMPDIR") || return 1 # as the kernel lists mounts
     check_machine || return 1
     QFS_ROOT=$(mktemp -d "$TMPDIR/quorumfs-test.XXXXXX")
     chmod 755 "$QFS_ROOT"

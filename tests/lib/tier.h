@@ -21,4 +21,12 @@ static inline unsigned tier_seed(void)
     return value && *value ? (unsigned)strtoul(value, NULL, 10) : 1;
 }
 
+/* Where temporary directories go. */
+static inline const char *tier_tmpdir(void)
+{
+    const char *value = getenv("TMPDIR");
+
+    return value && *value ? value : "/tmp";
+}
+
 #endif

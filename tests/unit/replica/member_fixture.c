@@ -14,11 +14,12 @@
 #include <unistd.h>
 
 #include "store/base/err.h"
+#include "tests/lib/tier.h"
 
 void member_make(struct member *m)
 {
     memset(m, 0, sizeof *m);
-    snprintf(m->parent, sizeof m->parent, "%s/replica.XXXXXX", getenv("TMPDIR") ? getenv("TMPDIR") : "/tmp");
+    snprintf(m->parent, sizeof m->parent, "%s/replica.XXXXXX", tier_tmpdir());
     assert_non_null(mkdtemp(m->parent));
     snprintf(m->dir, sizeof m->dir, "%s/dir", m->parent);
     m->timeout_ms = 20000;

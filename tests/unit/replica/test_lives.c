@@ -10,6 +10,7 @@
 
 #include "store/base/clock.h"
 #include "store/base/err.h"
+#include "tests/lib/tier.h"
 #include "tests/unit/replica/cluster_fixture.h"
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -740,7 +741,7 @@ static void make_switches(void)
 {
     char points[1024];
 
-    snprintf(switches, sizeof switches, "%s/lives.XXXXXX", getenv("TMPDIR") ? getenv("TMPDIR") : "/tmp");
+    snprintf(switches, sizeof switches, "%s/lives.XXXXXX", tier_tmpdir());
     if (!mkdtemp(switches))
         abort();
     snprintf(points, sizeof points,

@@ -1,6 +1,7 @@
 #include "tests/unit/store/kit.h"
 
 #include "store/db/vfs.h"
+#include "tests/lib/tier.h"
 
 #include <dirent.h>
 #include <inttypes.h>
@@ -20,9 +21,9 @@ const uint8_t kit_cluster_id[STORE_CLUSTER_ID_SIZE] = {1, 2, 3, 4, 5, 6, 7, 8, 9
 
 void kit_make_dir(struct kit *k)
 {
-    const char *tmp = getenv("TMPDIR");
+    const char *tmp = tier_tmpdir();
 
-    snprintf(k->dir, sizeof k->dir, "%s/qfs-store.XXXXXX", tmp && strlen(tmp) < 40 ? tmp : "/tmp");
+    snprintf(k->dir, sizeof k->dir, "%s/qfs-store.XXXXXX", strlen(tmp) < 40 ? tmp : "/tmp");
     assert_non_null(mkdtemp(k->dir));
     k->time_ns = INT64_C(1700000000000000000);
     k->uid = 1000;
