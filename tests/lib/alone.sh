@@ -7,7 +7,7 @@
 set -eu
 # shellcheck source=tests/lib/machine.bash
 . "${0%/*}/machine.bash"
-if ! has_capability 21 || ! has_capability 12 || ! command -v ip >/dev/null; then
+if ! has_capability 21 || ! has_capability 12 || ! command -v ip >/dev/null || ! can_unshare_mounts; then
     exec "$@"
 fi
 export QFS_ALONE=1

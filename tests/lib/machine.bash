@@ -9,6 +9,9 @@ has_capability() { # has_capability NUMBER
     (((0x$value >> $1) & 1))
 }
 
+# A security module can refuse this in spite of the capability.
+can_unshare_mounts() { [ -n "${QFS_ALONE:-}" ] || unshare --mount true 2>/dev/null; }
+
 # Prints the reason and its remedy, or nothing if the tests can mount.
 why_no_mounts() {
     local advice="in a container add --device /dev/fuse --cap-add SYS_ADMIN --cap-add SYS_PTRACE"
@@ -23,5 +26,9 @@ why_no_mounts() {
         echo "no right to make networks: the capability NET_ADMIN is missing; $advice"
     elif ! has_capability 9; then
         echo "no right to protect mount points: the capability LINUX_IMMUTABLE is missing; $advice"
+    elif ! has_capability 19; then
+        echo "no right to inspect processes: the capability SYS_PTRACE is missing; $advice"
+    elif ! can_unshare_mounts; then
+        echo "\"unshare --mount\" fails: in a container add --security-opt apparmor=unconfined"
     fi
 }
