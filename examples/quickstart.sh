@@ -20,7 +20,7 @@ packages=(cmake ninja-build gcc pkg-config libc6-dev libfuse3-dev fuse3 libuv1-d
 
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(dirname "$here")
-build=$(realpath -m "${BUILD_DIR:-$root/build}")
+build=$(realpath -m -- "${BUILD_DIR:-$root/build}")
 has_source() { [ -z "${QUORUMFS:-}" ] && [ -e "$root/CMakeLists.txt" ]; }
 if has_source; then quorumfs=$build/release/fs/quorumfs; else quorumfs=${QUORUMFS:-quorumfs}; fi
 if [ "$(id -u)" = 0 ]; then

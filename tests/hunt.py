@@ -8,7 +8,10 @@
 `tests/run.sh long` calls it, with the directory of the builds. It goes on after a failure.
 BUILDS/hunt/ keeps the output of each test that failed, and a journal of all runs. The test that
 has passed least often on this commit comes next, so short hunts continue each other. A test with
-the label `timed` runs with nothing beside it. The exit status is 1 if a test failed.
+the label `timed` runs with nothing beside it. The exit status is 1 if a test failed, or none passed.
+
+A new seed could hide a rare fault. So `once` repeats a test that has failed on this commit with the
+same seed, and each report names all failures on this commit.
 """
 
 import collections
@@ -126,15 +129,20 @@ def source_version() -> str:
     return f"{commit}+{hashlib.sha256(changes).hexdigest()[:8]}" if changes else commit
 
 
-def run_test(builds: Path, test: Test) -> Run:
-    seed = random.randrange(1, 10**9)
+def reasons_of_skips(output: bytes) -> list[str]:
+    """ctest counts a file as passed if only some of its cases were skipped."""
+    pattern = r"(?m)^\d+: (?:(?:ok \d+ .*|1\.\.0) # skip ?|\[  SKIPPED \] (?=[a-z_]))(.*)"
+    return sorted(set(re.findall(pattern, output.decode(errors="replace"))))
+
+
+def run_test(builds: Path, test: Test, seed: int) -> Run:
     settings = [f"QFS_SEED={seed}"]
     if test.preset not in EVERYDAY:
         settings.append("QFS_LONG=1")
     if "TMPDIR" in os.environ:
         settings.append("TMPDIR=" + os.environ["TMPDIR"])
     command = ["env", *settings, "ctest", "--test-dir", str(builds / test.preset)]
-    command += ["-R", f"^{test.name}$", "--output-on-failure", "--no-tests=error"]
+    command += ["-R", f"^{test.name}$", "--verbose", "--no-tests=error"]
     if test.name.startswith(COMPUTING):
         command = ["nice", "-n", "19", *command]
     begun = time.monotonic()
@@ -162,7 +170,10 @@ class Hunt:
         self.journal.touch()
         self.passes: collections.Counter[Test] = collections.Counter()  # on this commit
         self.earlier: collections.Counter[Test] = collections.Counter()  # passes on any commit
+        self.failed_seeds: dict[Test, int] = {}  # of earlier hunts on this commit
+        self.earlier_failures: list[str] = []
         self.read_journal()
+        self.next_seeds: dict[Test, int] = {}  # other tests get new ones
         self.turns = self.passes.copy()  # and the runs that this hunt has begun
         self.spent: dict[str, float] = collections.defaultdict(float)  # seconds, by group
         self.runs = 0
@@ -171,12 +182,18 @@ class Hunt:
     def read_journal(self) -> None:
         by_name = {(test.preset, test.name): test for test in self.tests}
         for line in self.journal.read_text().splitlines():
-            version, preset, name, *_, verdict = line.split()
+            fields = re.fullmatch(r"(\S+) (\S+) (\S+) seed=(\d+) \d+s (\w+)", line)
+            if not fields:  # a crash of the machine has cut it off
+                continue
+            version, preset, name, seed, verdict = fields.groups()
             test = by_name.get((preset, name))
             if test and verdict == "passed":
                 self.earlier[test] += 1
             if test and version == self.version:
                 self.count(test, verdict)
+                if verdict == "FAILED":
+                    self.failed_seeds[test] = int(seed)
+                    self.earlier_failures.append(f"{preset} {name} seed={seed}")
 
     def count(self, test: Test, verdict: str) -> None:
         self.passes[test] = self.passes[test] + 1 if verdict == "passed" else 0
@@ -211,6 +228,8 @@ class Hunt:
             log.write_bytes(run.line.encode() + b"\n" + run.output)
             line += f"\n    output: {log}\n    repeat: {run.line}"
             self.failures.append(line)
+        for reason in reasons_of_skips(run.output):
+            line += f"\n    skipped: {reason}"
         print(line, flush=True)
 
     def run_all(self, choose: Callable[[Collection[Test]], Test | None], jobs: int) -> None:
@@ -219,7 +238,8 @@ class Hunt:
         with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
             while True:
                 while len(running) < jobs and (test := choose(running.values())):
-                    running[pool.submit(run_test, self.builds, test)] = test
+                    seed = self.next_seeds.get(test) or random.randrange(1, 10**9)
+                    running[pool.submit(run_test, self.builds, test, seed)] = test
                 if not running:
                     return
                 done, _ = concurrent.futures.wait(running, return_when="FIRST_COMPLETED")
@@ -241,9 +261,10 @@ class Hunt:
         random.shuffle(self.tests)
         self.repeat([t for t in self.tests if not t.is_timed], self.jobs, hours * (1 - TIMED_SHARE))
         self.repeat([t for t in self.tests if t.is_timed], 1, hours * TIMED_SHARE)
-        return not self.failures
+        return not self.failures and any(self.passes.values())
 
     def once(self) -> bool:
+        self.next_seeds = self.failed_seeds
         for is_timed, jobs in (False, self.jobs), (True, 1):
             left = (t for t in self.tests if t.is_timed == is_timed and not self.passes[t])
             self.run_all(lambda running: next(left, None), jobs)
@@ -254,6 +275,8 @@ class Hunt:
         for group in sorted({test.group() for test in self.tests}):
             passed = [self.passes[test] > 0 for test in self.tests if test.group() == group]
             print(f"== {group}: {sum(passed)} of {len(passed)} tests have passed on {self.version}")
+        for failure in self.earlier_failures:
+            print(f"== failed earlier on this commit: {failure}")
         for failure in self.failures:
             print(failure)
 

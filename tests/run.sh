@@ -12,12 +12,16 @@
 #   BUILD_DIR   the directory for the builds (default: build/ in the source tree)
 #   JOBS        how many tests run at once (default: three for each processor, since tests often wait)
 #   TESTS       a regular expression that chooses among the tests, by their names in ctest
-#   PRESETS     chooses among the builds of the hunt, like "dev fuzz" (default: all)
+#   PRESETS     chooses among the builds of `long HOURS`, like "dev fuzz" (default: all)
 set -euo pipefail
 unset LANG LANGUAGE "${!LC_@}"
 export LC_CTYPE=C.UTF-8 TZ=UTC # with LC_ALL, each of the many short processes would load twelve files
 umask 022
-unset CDPATH QFS_LONG QFS_TIMED QFS_SEED
+unset CDPATH
+# What is left in the shell from running one test must not weaken all of them.
+for variable in "${!QFS_@}" "${!QUORUMFS@}"; do
+    [[ $variable == QFS_*CACHE || $variable == QFS_*MIRROR ]] || unset "$variable"
+done
 PATH=/usr/sbin:/usr/bin:$PATH # Debian's programs, not what a version manager puts before them
 
 # examples/quickstart.sh installs what the program needs. Each list adds to those before it.
@@ -45,7 +49,7 @@ releases_of_ci=(60e9f7e9)
 releases_of_hunt=(c1222c0e ff248f68 f644c60 ff3bf84 0150585 da2453e 92a5e81 d69fadb 5760ea9)
 
 root=$(cd "$(dirname "$0")/.." && pwd)
-build=$(realpath -m "${BUILD_DIR:-$root/build}")
+build=$(realpath -m -- "${BUILD_DIR:-$root/build}")
 jobs=${JOBS:-$((3 * $(nproc)))}
 export QFS_GUEST_CACHE=${QFS_GUEST_CACHE:-$build/guest}
 export QFS_RELEASE_CACHE=${QFS_RELEASE_CACHE:-$build/releases}
@@ -60,13 +64,16 @@ die() {
 install_packages() {
     local missing=() p
     command -v dpkg-query >/dev/null || return 0 # not Debian: configuring names what is missing
-    BUILD_DIR=$build examples/quickstart.sh packages
     for p; do
         [ "$(dpkg-query -W -f '${db:Status-Status}' "$p" 2>/dev/null)" = installed ] ||
             missing+=("$p")
     done
+    if [ ${#missing[@]} -gt 0 ] && [ "$EUID" != 0 ]; then
+        BUILD_DIR=$build examples/quickstart.sh packages || true # it names those of the program
+        die "packages are missing, run as root: apt-get install ${missing[*]}"
+    fi
+    BUILD_DIR=$build examples/quickstart.sh packages
     [ ${#missing[@]} -gt 0 ] || return 0
-    [ "$EUID" = 0 ] || die "packages are missing, run as root: apt-get install ${missing[*]}"
     export DEBIAN_FRONTEND=noninteractive
     apt-get -q update
     apt-get -q install -y --no-install-recommends "${missing[@]}"
@@ -92,6 +99,9 @@ choose_tmpdir() {
 
 build() { # build PRESET: it stops at the first warning
     echo "== build $1"
+    if ! mkdir -p "$build/$1" || [ ! -w "$build/$1" ]; then
+        die "this user cannot write to $build/$1: set BUILD_DIR to another directory"
+    fi
     BUILD_DIR=$build cmake --preset "$1" -B "$build/$1" >/dev/null
     cmake --build "$build/$1" -j "$(nproc)"
 }
@@ -127,24 +137,35 @@ build_releases() {
     done
 }
 
-logs=() failed=
+logs=() summaries=() failed=
 run_tests() { # run_tests PRESET OPTION of ctest...: `report` gives the verdict
+    local log=$build/$1/tests.log summary=$build/$1/summary.log if_none=error
+    [ -z "${TESTS:-}" ] || if_none=ignore # they may all be in another build
     echo "== test $1, after $SECONDS s"
-    ctest --test-dir "$build/$1" "${@:2}" -R "${TESTS:-.}" -j "$jobs" --output-on-failure || failed=yes
-    logs+=("$build/$1/Testing/Temporary/LastTest.log")
+    ctest --test-dir "$build/$1" "${@:2}" -R "${TESTS:-.}" -j "$jobs" --output-on-failure \
+        --no-tests=$if_none --output-log "$summary" || failed=yes
+    # Any other call of ctest in this build replaces that file, even one that only lists tests.
+    cp "$build/$1/Testing/Temporary/LastTest.log" "$log"
+    if grep -aq '% tests passed' "$summary" && [ "$(count_tests "$log")" = 0 ]; then
+        die "another ctest in $build/$1 has replaced the log, so the skips are unknown"
+    fi
+    logs+=("$log") summaries+=("$summary")
 }
+
+count_tests() { cat "$@" | grep -ac '^[0-9/]* Test: ' || true; } # count_tests LOG...
 
 # report [FILE of expected skips]: it is for a reader who gets only the end of a long output.
 report() {
-    grep -aq '^[0-9/]* Test: ' "${logs[@]}" || die "no test matches \"${TESTS:-}\""
+    [ "$(count_tests "${logs[@]}")" != 0 ] || die "no test of this tier matches \"${TESTS:-}\""
     cat "${logs[@]}" | tests/lib/skips.sh "$@" || failed=yes
     if [ -n "$failed" ]; then
         echo "== failed"
         grep -ahE -A7 '^not ok |^\[  ERROR   \]' "${logs[@]}" |
             grep -av '^ok ' | cut -c 1-300 | head -60 || true
+        sed -sn '/^No tests were found/p; /^The following tests FAILED/,$p' "${summaries[@]}"
         exit 1
     fi
-    echo "== passed in $SECONDS s"
+    echo "== passed in $SECONDS s${TESTS:+, but only the tests that match \"$TESTS\"}"
 }
 
 basic() {
@@ -208,6 +229,8 @@ coverage() {
     report
 }
 
+[[ $jobs =~ ^[1-9][0-9]*$ ]] || die "JOBS is \"$jobs\", but has to be a number from 1"
+[ -n "${TMPDIR:-}" ] || unset TMPDIR
 cd "$root"
 case "$#:$*" in
 0:) basic ;;

@@ -5,7 +5,7 @@ function(qfs_lint name)
 endfunction()
 
 qfs_lint(selftest ${CMAKE_CURRENT_SOURCE_DIR}/selftest.sh)
-foreach(check layers state functions hygiene scripts registered configure format version syscalls)
+foreach(check layers state functions hygiene scripts registered configure format version syscalls verdicts)
     qfs_lint(${check} ${CMAKE_CURRENT_SOURCE_DIR}/${check}.sh ${PROJECT_SOURCE_DIR})
 endforeach()
 set(flags -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -I${PROJECT_BINARY_DIR} -I${PROJECT_BINARY_DIR}/store ${FUSE3_CFLAGS} ${RAFT_CFLAGS})
@@ -25,7 +25,7 @@ endif()
 add_test(NAME lint/cross COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cross.sh ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR}/arm64) # it needs the network
 set_tests_properties(lint/cross lint/format PROPERTIES TIMEOUT 1800)
 set_tests_properties(lint/tidy PROPERTIES TIMEOUT 1800) # the hunt adds the analyzer
-qfs_slow_tests(lint/headers lint/package lint/configure lint/selftest)
+qfs_slow_tests(lint/headers lint/package lint/configure lint/selftest lint/verdicts)
 qfs_long_tests(lint/cross)
 qfs_busy_tests(60 lint/tidy)
 qfs_early_tests(60 lint/format)
