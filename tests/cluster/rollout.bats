@@ -167,6 +167,33 @@ wait_through() {
     rmdir "$M1/$T/later" "$M1/.quorum/leases/$T"
 }
 
+@test "--undo removes the directories that it has added, and names its revision" {
+    follow 2 --check '! test -e new'
+    becomes followers '1 0 0 0 0' counts
+    mkdir -p "$S/src/new/empty" && mv "$S/src/conf" "$S/src/new"
+    ! publish --wait --undo --json >"$S/said" || false
+    same names "$(ls "$M1/$T")" conf
+    same "undone by" "$(json 'j["undone_by"]' <"$S/said")" "$(revision)"
+}
+
+# is_not_undone_after TEXT MESSAGE: the check runs that piece of shell in DEST, and then refuses.
+is_not_undone_after() {
+    echo 1 >"$S/src/conf" && publish
+    becomes followers '1 0 0 0 0' counts
+    echo "rm $S/meanwhile; cd $M2/$T && $1" >"$S/meanwhile"
+    echo typo >"$S/src/conf"
+    ! publish --wait --undo 2>"$S/said" || false
+    grep "is not undone: $2" "$S/said" || fail "$(<"$S/said")"
+}
+
+@test "--undo leaves a file that was touched, moved away or put back meanwhile" {
+    follow 2 --check "! grep typo conf || { sh $S/meanwhile; false; }"
+    is_not_undone_after 'touch conf' 'revision .* has changed'
+    is_not_undone_after "mv conf ../$T-moved" 'revision .* has changed'
+    absent "$M1/$T/conf"
+    is_not_undone_after 'echo 1 >conf' 'a later revision has taken it back already'
+}
+
 # bats test_tags=slow
 @test "a killed follower fails the wait, a stopped one is gone, and a later change is not undone" {
     follow 2

@@ -261,6 +261,17 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     GROUPS_OF_USER=77 ends_with 0 'nothing differs' as_user rollback app "$good"
 }
 
+@test "a user's rollback keeps the setuid bit, and warns of another user's file in a shared group" {
+    local good
+    mkdir app && touch app/{own,theirs} && chown -R 1234:77 app
+    chmod 4750 app/own && chown 4321 app/theirs
+    good=$(rev)
+    rm app/{own,theirs}
+    same warning "$(GROUPS_OF_USER=77 as_user rollback app "$good" 2>&1 >/dev/null)" \
+        'quorumfs: only root can give 1 of the names their old owner and group'
+    same groups "$(stat -c '%g %a' app/{own,theirs} | paste -sd,)" '77 4750,77 644'
+}
+
 @test "the owner of a read-only directory publishes into it and rolls it back, but nobody else" {
     local good dry
     chmod 777 .
@@ -348,6 +359,52 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     quorumfs rollback --leased "$T/app" "$good"
     same "with --leased" "$(grep -r . app | sort | xargs)" 'app/conf:good app/lock/1:good'
     rmdir "$leases/new"
+}
+
+@test "rollback leaves a file alone that has got a lease since, or has lost one" {
+    local good
+    echo old >got
+    quorumfs put "$T/lost" old --ttl 1h
+    good=$(rev)
+    quorumfs put "$T/got" new --ttl 1h
+    quorumfs put "$T/lost" new
+    same "changes and files left" "$(quorumfs rollback --json "$T" "$good" | json 'j["changes"], j["leased"]')" '[] 2'
+    same contents "$(<got) $(<lost)" 'new new'
+}
+
+@test "a new owner, group, mode or attribute is the last change, and the write before it stays" {
+    local change
+    echo 1 >f && echo 2 >f
+    for change in 'chown 7' 'chgrp 7' 'chmod 600' 'setfattr -n user.later'; do
+        $change f
+        quorumfs rollback "$T"
+        same "after $change" "$(<f) $(stat -c '%u %g %a' f)$(getfattr -d f)" '2 0 0 644'
+    done
+}
+
+@test "rollback brings back a directory that a file has replaced, and the reverse" {
+    local directory file
+    mkdir app && echo 1 >app/f
+    directory=$(rev)
+    rm -r app && echo 2 >app
+    file=$(rev)
+    quorumfs rollback "$T/app" "$directory"
+    holds app/f '1\n'
+    quorumfs rollback "$T/app" "$file"
+    holds app '2\n'
+}
+
+@test "a rollback to the mistake itself says so, and -n --now hurries nothing" {
+    local good
+    echo good >f
+    good=$(rev)
+    echo bad >f
+    quorumfs rollback "$T" $((good + 1)) 2>"$S/said"
+    grep "the revision before its last change is $good\$" "$S/said"
+    ends_with 1 'nothing was undone or sped up' quorumfs rollback "$T" $((good + 1)) --now
+    quorumfs rollback "$T" "$good"
+    expect_revisions 0 "'$QUORUMFS' rollback $T $good -n --now"
+    expect_revisions 1 "'$QUORUMFS' rollback $T $good --now"
 }
 
 @test "publish and rollback warn that a file which they write keeps its lease" {
