@@ -18,6 +18,7 @@ target_link_libraries(dirscript PRIVATE qfs_replica)
 
 if(TARGET quorumfs)
     qfs_bats_test(crash/flushes ${CMAKE_CURRENT_SOURCE_DIR}/flushes.bats crash 900)
+    qfs_bats_test(crash/follow ${CMAKE_CURRENT_SOURCE_DIR}/follow.bats crash 900)
     qfs_bats_test(crash/log ${CMAKE_CURRENT_SOURCE_DIR}/log.bats crash 1800)
     qfs_bats_test(crash/mixed ${CMAKE_CURRENT_SOURCE_DIR}/mixed.bats crash 1800)
     qfs_bats_test(crash/refused ${CMAKE_CURRENT_SOURCE_DIR}/refused.bats crash 900)

@@ -458,6 +458,31 @@ os.pwritev(fd, [b"3"], 2, os.RWF_SYNC)
 assert see() == b"123", see()'
 }
 
+@test "under O_DSYNC copy_file_range is a commit" {
+    put source new
+    actor_start A setsid
+    A open 3 source r
+    A open 4 f wcd
+    A copy 3 4 3
+    others_see f new
+}
+
+@test "under O_DSYNC a write that extends a locked and mapped file is a commit" {
+    local before
+    needs_quorumfs
+    needs_shared_mappings
+    put f old
+    actor_start A setsid
+    A open 3 f +d
+    A lock 3 w
+    A mmap 3 0 s 4096
+    A mread 0 0 3
+    before=$(rev)
+    A pwrite 3 3 er
+    same revisions $(($(rev) - before)) 1
+    holds "$MNT/.quorum/at/$(rev)/${T#"$MNT/"}/f" older
+}
+
 @test "dd oflag=sync commits each block" {
     needs_quorumfs
     x "printf aabb >$S/source"

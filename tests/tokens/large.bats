@@ -80,6 +80,19 @@ overflow() {
 for i in range(int(sys.argv[1]) + 1): os.utime("xy"[i % 2])' "$(</proc/sys/fs/inotify/max_queued_events)"
 }
 
+@test "the manifest is flushed before a file is replaced, and the copy for the next change after it" {
+    local tracer
+    follow
+    strace -p "$follower" -y -e trace=/^rename,fsync -o trace 2>attached 3>&- &
+    tracer=$!
+    wait_until 60 grep attached attached
+    tick
+    kill "$tracer"
+    wait "$tracer" || true
+    same "flushes and the rename" "$(grep -oE '/(manifest|tick)>|"tick"' trace | paste -sd ' ')" \
+        '/tick> /manifest> "tick" /tick> /manifest>'
+}
+
 @test "the next change undoes each kind of local edit" {
     local edit
     follow

@@ -12,6 +12,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -336,7 +337,75 @@ static int marker_body(void *arg)
 
 static void markers_bound_the_log_under_load(void **state) { (void)state; in_child(NULL, marker_body); }
 
+static _Atomic int database_flushes;
+static _Atomic bool next_flush_fails;
+
+/* SQLite calls this in the place of the C library's. The log does not use it. */
+int fdatasync(int fildes)
+{
+    database_flushes++;
+    if (!atomic_exchange(&next_flush_fails, false))
+        return (int)syscall(SYS_fdatasync, fildes);
+    errno = EIO;
+    return -1;
+}
+
+/* The log forgets the entries before a marker. A pause flushes too, so the writes make none. */
+static int marker_flush_body(void *arg)
+{
+    enum { MARKERS = 10 };
+    int err;
+
+    (void)arg;
+    setenv("QUORUMFS_TEST_MARKER_BYTES", "1000", 1);
+    if ((err = up()) != 0)
+        return err;
+    database_flushes = 0;
+    for (int i = 0; i <= MARKERS; i++) /* the first one may have had its flush already */
+        for (const uint64_t last = status_of().snapshot_index; status_of().snapshot_index == last;)
+            CHECK(member_put(&sh->m, "f", "x") == 0, "put");
+    CHECK(database_flushes >= MARKERS, "%d flushes", database_flushes);
+    member_down(&sh->m);
+    return 0;
+}
+
+static void each_marker_flushes_the_database(void **state) { (void)state; in_child(NULL, marker_flush_body); }
+
 /* ---- Idle ---------------------------------------------------------------------------------------------------------------- */
+
+static bool skips_first_pause; /* which has a checkpoint */
+
+static int idle_flush_body(void *arg)
+{
+    int err;
+
+    (void)arg;
+    if ((err = up()) != 0)
+        return err;
+    database_flushes = 0;
+    CHECK(member_put(&sh->m, "f", "0") == 0, "put");
+    WAIT(!skips_first_pause || database_flushes > 0);
+    CHECK(member_put(&sh->m, "f", "1") == 0, "put");
+    next_flush_fails = true;
+    (void)member_put(&sh->m, "f", "2"); /* the pause may come before it */
+    WAIT(sh->m.fatals);
+    CHECK(sh->m.fatals == 1 && sh->m.fatal_err == QE_IO, "%d times fatal: %s", sh->m.fatals, sh->m.fatal);
+    member_down(&sh->m);
+    return 0;
+}
+
+static void failed_flush_in_a_pause_stops_the_member(void **state)
+{
+    (void)state;
+    in_child(NULL, idle_flush_body);
+}
+
+static void so_does_a_failed_flush_in_a_later_pause(void **state)
+{
+    (void)state;
+    skips_first_pause = true;
+    in_child(NULL, idle_flush_body);
+}
 
 static long long written_bytes(void)
 {
@@ -486,6 +555,9 @@ int main(int argc, char **argv)
         TEST(failed_commit_of_the_store_stops_the_member),
         TEST(failed_sync_stops_the_member),
         TEST(markers_bound_the_log_under_load),
+        TEST(each_marker_flushes_the_database),
+        TEST(failed_flush_in_a_pause_stops_the_member),
+        TEST(so_does_a_failed_flush_in_a_later_pause),
         TEST(idle_member_writes_nothing),
         TEST(full_disk_refuses_writes_until_there_is_room),
         TEST(a_slow_member_starts_on_a_full_disk),

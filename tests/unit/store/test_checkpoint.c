@@ -3,6 +3,7 @@
  * The linker sends the failpoints here. The round stops twice: before it begins, and when it has
  * read the header of the WAL. The test lets it go on at the worst moments. If the store's thread
  * waits for the round, as it should, the round goes on at once. So no step depends on time. */
+#include <errno.h>
 #include <pthread.h>
 #include <setjmp.h>
 #include <sqlite3.h>
@@ -75,12 +76,16 @@ bool __wrap_failpoint_hit(const char *name)
         step(HAS_HEADER, MAY_COPY);
     else if (is_round && !strcmp(name, "store.round.flush"))
         step(COPIED, COPIED);
-    return held.flush_fails && !strcmp(name, "store.round.flush");
+    return false;
 }
 
 /* SQLite calls these in the place of the C library's. */
 int fsync(int fd)
 {
+    if (is_round && stage_now() == COPIED && held.flush_fails) {
+        errno = EIO;
+        return -1;
+    }
     if (is_round && stage_now() == COPIED)
         late_flushes++;
     else if (is_round)
