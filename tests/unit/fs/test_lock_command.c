@@ -1,12 +1,16 @@
 /* When `quorumfs lock` ends its command. The member, the command and the time are fakes. */
+#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <semaphore.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,8 +21,15 @@
 
 enum { SESSION_TTL_S = 30 };
 
-static char control[] = "/tmp/qfs-lock-XXXXXX";
+static char control[32];
 static int64_t waited_ns, ended_ns;
+static struct fake_member {
+    int64_t answers_each_ns; /* 0: never */
+    bool has_lost_lock;
+} member;
+static int answer;      /* an eventfd that lets one poll return */
+static sem_t next_poll; /* has begun after an answer */
+static bool has_polled;
 
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wmissing-prototypes"
@@ -45,11 +56,24 @@ ssize_t __wrap_fgetxattr(int fd, const char *name, void *value, size_t size)
     return snprintf(value, size, "7");
 }
 
+int __wrap_flock(int fd, int operation)
+{
+    errno = ESTALE;
+    return member.has_lost_lock ? -1 : 0;
+}
+
 /* While a member is stopped, a poll of its files does not time out. */
 int __real_poll(struct pollfd *fds, nfds_t n, int timeout_ms);
 int __wrap_poll(struct pollfd *fds, nfds_t n, int timeout_ms)
 {
-    return __real_poll(fds, n, -1);
+    struct pollfd ends[] = {fds[n - 1], {answer, POLLIN, 0}};
+
+    if (has_polled)
+        sem_post(&next_poll);
+    has_polled = true;
+    __real_poll(ends, 2, -1);
+    (void)eventfd_read(answer, &(eventfd_t){0});
+    return __real_poll(fds, n, 0);
 }
 
 int __wrap_child_run(struct client *c, int held, bool guarded, child_keep_cb keep, void *data)
@@ -60,6 +84,8 @@ int __wrap_child_run(struct client *c, int held, bool guarded, child_keep_cb kee
 bool __wrap_child_wait(struct child *child, int64_t ns)
 {
     waited_ns += ns;
+    if (member.answers_each_ns && waited_ns % member.answers_each_ns == 0)
+        assert_false(eventfd_write(answer, 1) || sem_wait(&next_poll));
     return waited_ns > SESSION_TTL_S * SECOND * 10;
 }
 
@@ -70,8 +96,8 @@ void __wrap_child_end(struct child *child, int64_t grace_ns)
 
 #pragma GCC diagnostic pop
 
-/* The last renewal may be a third of session-ttl old, so the lock can be lost after two thirds. */
-static void a_silent_member_ends_the_command_after_half_of_the_session_ttl(void **state)
+/* Returns the exit status. `complaint` is how its message begins; "": it has none. */
+static int lock_with(struct fake_member fake, const char *complaint)
 {
     char name[] = "db", *command[] = {name, NULL};
     struct buf why = {0};
@@ -79,7 +105,10 @@ static void a_silent_member_ends_the_command_after_half_of_the_session_ttl(void 
     const char *locks, *lock;
     int status;
 
-    (void)state;
+    member = fake;
+    waited_ns = ended_ns = 0;
+    has_polled = false;
+    strcpy(control, "/tmp/qfs-lock-XXXXXX");
     assert_non_null(mkdtemp(control));
     locks = client_format(&c, "%s/locks", control);
     lock = client_format(&c, "%s/%s", locks, name);
@@ -87,19 +116,49 @@ static void a_silent_member_ends_the_command_after_half_of_the_session_ttl(void 
     assert_int_equal(close(open(lock, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)), 0);
     status = client_lock(&c);
     assert_false(unlink(lock) || rmdir(locks) || rmdir(control));
-    assert_string_equal(buf_cstr(&why), "");
+    assert_int_equal(why.len > 0, *complaint != 0);
+    assert_int_equal(strncmp(buf_cstr(&why), complaint, strlen(complaint)), 0);
     client_release(&c, 0);
     buf_fini(&c.kept);
     buf_fini(&why);
-    assert_int_equal(status, 1);
+    return status;
+}
+
+/* The last renewal may be a third of session-ttl old, so the lock can be lost after two thirds. */
+static void a_silent_member_ends_the_command_after_half_of_the_session_ttl(void **state)
+{
+    (void)state;
+    assert_int_equal(lock_with((struct fake_member){0}, ""), 1);
     assert_int_equal(ended_ns, SESSION_TTL_S * SECOND / 2);
+}
+
+static void shorter_silences_do_not_add_up(void **state)
+{
+    (void)state;
+    assert_int_equal(lock_with((struct fake_member){.answers_each_ns = 10 * SECOND}, ""), 0);
+    assert_int_equal(ended_ns, 0);
+}
+
+/* It would get the token of the next holder. */
+static void the_command_does_not_run_if_the_lock_is_lost_before_it_starts(void **state)
+{
+    const struct fake_member lost = {.has_lost_lock = true};
+
+    (void)state;
+    assert_int_equal(lock_with(lost, "the lock \"db\" is lost"), 1);
+    assert_int_equal(waited_ns, 0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_silent_member_ends_the_command_after_half_of_the_session_ttl),
+        cmocka_unit_test(shorter_silences_do_not_add_up),
+        cmocka_unit_test(the_command_does_not_run_if_the_lock_is_lost_before_it_starts),
     };
 
+    answer = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (answer < 0 || sem_init(&next_poll, 0, 0))
+        return 1;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -20,6 +20,7 @@ static struct replica member;
 static int64_t now_ns;
 static uint64_t last_question;
 static size_t n_renewals, n_losses, n_lapses;
+static bool sending_fails;
 
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wmissing-prototypes"
@@ -58,7 +59,7 @@ static bool note_question(struct replica *r, Qfs__KeepAlive *m)
 {
     last_question = m->id;
     n_renewals += m->n_renew;
-    return true;
+    return !sending_fails;
 }
 
 static void count_loss(void *data)
@@ -99,6 +100,22 @@ static void assert_holds_for(int64_t ns)
     assert_false(replica_session_holds(&member));
 }
 
+static void assert_asks_after(int64_t ns)
+{
+    const uint64_t before = last_question;
+
+    assert_int_equal(pass(ns - 1), before);
+    assert_int_equal(pass(1), before + 1);
+}
+
+static void keep(uint64_t lease, int64_t ttl_ns)
+{
+    const struct store_life_event grant = {.kind = STORE_LIFE_LEASE, .id = lease, .ttl_ns = ttl_ns};
+
+    assert_int_equal(lessor_take(&member.lessor, &grant, now_ns), 0);
+    assert_int_equal(replica_lease_keep(&member, lease, true), 0);
+}
+
 static int setup(void **state)
 {
     static const struct clock_source fake = {read_clock, read_clock, NULL};
@@ -114,6 +131,7 @@ static int setup(void **state)
     pthread_mutex_init(&member.keepalive.lock, NULL);
     now_ns = 1000 * SECOND;
     n_renewals = n_losses = n_lapses = 0;
+    sending_fails = false;
     clock_set(&fake);
     keepalive_session(&member, SESSION, now_ns - SECOND);
     return keepalive_open(&member);
@@ -238,6 +256,131 @@ static void a_renewal_takes_no_earlier_answer_and_fails_with_its_cause(void **st
     assert_int_equal(replica_lease_keep(&member, LEASE, true), QE_ROFS);
 }
 
+static void a_keepalive_that_is_refused_or_cannot_be_sent_is_repeated_soon(void **state)
+{
+    (void)state;
+    keepalive_answered(&member, &(Qfs__KeepAliveAnswer){.id = pass(0)});
+    sending_fails = true;
+    assert_asks_after(300 * MS);
+    sending_fails = false;
+    assert_asks_after(300 * MS);
+    assert_asks_after(TTL_NS / 5);
+}
+
+static void a_raised_session_ttl_counts_only_when_the_leader_has_confirmed_it(void **state)
+{
+    uint64_t question;
+
+    (void)state;
+    member.lessor.session_ttl_ns = 2 * TTL_NS;
+    question = pass(0);
+    assert_asks_after(TTL_NS / 5);
+    member.lessor.session_ttl_ns = 100 * TTL_NS;
+    confirm(question, 0);
+    assert_asks_after(2 * TTL_NS / 5);
+    assert_holds_for(2 * TTL_NS - 3 * TTL_NS / 5);
+}
+
+static void a_lapse_is_repeated_after_each_failure_that_may_pass(void **state)
+{
+    static const int failures[] = {QE_DISKFULL, QE_NOMEM, QE_TIMEDOUT};
+    struct replica_request *lapse = &member.keepalive.lapse;
+
+    (void)state;
+    pass(TTL_NS);
+    for (size_t i = 0; i < sizeof failures / sizeof *failures; i++) {
+        lapse->cb(lapse, failures[i], 0, 0);
+        pass(0);
+        pass(0);
+        assert_int_equal(n_lapses, i + 2);
+    }
+    assert_int_equal(n_losses, 1);
+}
+
+/* During a gap the leader may have ended the session once more. */
+static void a_lost_session_needs_the_state_of_the_first_answer_after_the_last_gap(void **state)
+{
+    struct replica_request *lapse = &member.keepalive.lapse;
+
+    (void)state;
+    pass(TTL_NS);
+    lapse->cb(lapse, 0, 0, 0);
+    confirm(pass(0), 10);
+    confirm(pass(TTL_NS), 20);
+    member.applier.applied = 10;
+    confirm(pass(TTL_NS / 2), 30);
+    assert_false(replica_session_holds(&member));
+    member.applier.applied = 20;
+    pass(0);
+    assert_holds_for(TTL_NS);
+}
+
+static void a_kept_lease_is_renewed_again_if_no_answer_comes(void **state)
+{
+    static const struct {
+        int64_t ttl_ns, unanswered_ns, answered_ns;
+    } rows[] = {{6 * SECOND, 600 * MS, 2 * SECOND}, {3600 * SECOND, SECOND, 100 * SECOND}};
+
+    (void)state;
+    member.keepalive.session = 0; /* so that each question is about the lease */
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        keep(LEASE, rows[i].ttl_ns);
+        pass(0);
+        assert_asks_after(rows[i].unanswered_ns);
+        confirm(last_question, 0);
+        assert_asks_after(rows[i].answered_ns);
+    }
+}
+
+static void more_leases_than_one_question_holds_are_renewed_at_once(void **state)
+{
+    (void)state;
+    for (uint64_t lease = 1; lease <= KEEPALIVE_IDS + 1; lease++)
+        keep(lease, TTL_NS);
+    assert_int_equal(pass(0), 2);
+    assert_int_equal(n_renewals, KEEPALIVE_IDS + 1);
+}
+
+static void asking_for_the_time_left_renews_nothing_and_fails_with_its_cause(void **state)
+{
+    int result = UNANSWERED;
+    struct replica_request request = {.cb = note_result, .data = &result};
+
+    (void)state;
+    member.submit.read_only = true;
+    replica_lease_remaining(&member, &request, LEASE);
+    pass(0);
+    pass(4 * SECOND);
+    assert_int_equal(result, QE_TIMEDOUT);
+    replica_lease_remaining(&member, &request, LEASE);
+    keepalive_news(&member, &(struct store_life_event){.kind = STORE_LIFE_LEASE_GONE, .id = LEASE});
+    assert_int_equal(result, QE_NOENT);
+    replica_lease_remaining(&member, &request, LEASE);
+    member.submit.leaderless = true;
+    pass(0);
+    assert_int_equal(result, QE_TIMEDOUT);
+    member.submit.leaderless = false;
+    replica_lease_remaining(&member, &request, LEASE);
+    keepalive_answered(
+        &member, &(Qfs__KeepAliveAnswer){.id = pass(0), .n_gone = 1, .gone = &(uint64_t){LEASE}});
+    assert_int_equal(result, QE_NOENT);
+    assert_int_equal(n_renewals, 0);
+}
+
+static void a_member_that_stops_fails_waiting_and_later_renewals(void **state)
+{
+    int result = UNANSWERED;
+    struct replica_request renewal = {.cb = note_result, .data = &result};
+
+    (void)state;
+    replica_lease_renew(&member, &renewal, LEASE);
+    keepalive_refuse(&member, QE_SHUTDOWN);
+    assert_int_equal(result, QE_SHUTDOWN);
+    result = UNANSWERED;
+    replica_lease_renew(&member, &renewal, LEASE);
+    assert_int_equal(result, QE_SHUTDOWN);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(int argc, char **argv)
@@ -249,6 +392,14 @@ int main(int argc, char **argv)
         TEST(a_session_that_the_store_has_ended_is_lost_for_good),
         TEST(a_lease_is_renewed_each_third_of_its_ttl_until_nobody_keeps_it),
         TEST(a_renewal_takes_no_earlier_answer_and_fails_with_its_cause),
+        TEST(a_keepalive_that_is_refused_or_cannot_be_sent_is_repeated_soon),
+        TEST(a_raised_session_ttl_counts_only_when_the_leader_has_confirmed_it),
+        TEST(a_lapse_is_repeated_after_each_failure_that_may_pass),
+        TEST(a_lost_session_needs_the_state_of_the_first_answer_after_the_last_gap),
+        TEST(a_kept_lease_is_renewed_again_if_no_answer_comes),
+        TEST(more_leases_than_one_question_holds_are_renewed_at_once),
+        TEST(asking_for_the_time_left_renews_nothing_and_fails_with_its_cause),
+        TEST(a_member_that_stops_fails_waiting_and_later_renewals),
     };
 
     if (argc > 1)

@@ -17,6 +17,7 @@ enum { LEADER = 1, HOLDER = 2, OTHER = 3, VOTERS = 5, TERM = 7, LAST_INDEX = 50 
 static struct replica leader, holder;
 static int64_t now_ns;
 static int64_t leader_bound_ns; /* until then the leader will not vote */
+static enum { STEADY, UNSETTLED, CHANGING, TRANSFERRING } cluster;
 
 static int64_t read_clock(void *data)
 {
@@ -45,17 +46,17 @@ uint64_t __wrap_guard_term(const struct guard *g)
 
 bool __wrap_guard_settled(const struct guard *g)
 {
-    return true;
+    return cluster != UNSETTLED;
 }
 
 bool __wrap_guard_changing(const struct guard *g)
 {
-    return false;
+    return cluster == CHANGING;
 }
 
 bool __wrap_guard_transferring(const struct guard *g)
 {
-    return false;
+    return cluster == TRANSFERRING;
 }
 
 void __wrap_guard_bind(struct guard *g, int64_t until_ns)
@@ -77,6 +78,7 @@ static int setup(void **state)
 
     (void)state;
     now_ns = 100 * SECOND;
+    cluster = STEADY;
     clock_set(&fake);
     memset(&leader, 0, sizeof leader);
     memset(&holder, 0, sizeof holder);
@@ -163,6 +165,62 @@ static void a_write_waits_for_a_silent_holder_until_its_lease_ends(void **state)
     assert_int_equal(fresh_counts(&leader, OTHER, LAST_INDEX + 1), LAST_INDEX + 1);
 }
 
+static void no_lease_is_granted_while_the_leader_or_the_voters_change(void **state)
+{
+    (void)state;
+    for (cluster = TRANSFERRING; cluster != STEADY; cluster--)
+        assert_int_equal(grant().lease_us, 0);
+    assert_int_not_equal(grant().lease_us, 0);
+}
+
+static void a_write_waits_for_what_each_holder_has_noted_in_this_term(void **state)
+{
+    (void)state;
+    grant();
+    fresh_grant(&leader, OTHER, &(Qfs__BarrierAnswer){0});
+    fresh_asked(&leader, OTHER, &(Qfs__BarrierAsk){.term = TERM, .noted = LAST_INDEX + 1});
+    fresh_asked(&leader, OTHER, &(Qfs__BarrierAsk){.term = TERM - 1, .noted = LAST_INDEX + 9});
+    assert_int_equal(fresh_counts(&leader, HOLDER, LAST_INDEX + 2), LAST_INDEX + 1);
+    assert_int_equal(fresh_counts(&leader, OTHER, LAST_INDEX + 3), LAST_INDEX + 2);
+}
+
+static void a_lease_ends_when_its_holder_hears_of_a_later_term(void **state)
+{
+    const Qfs__BarrierAnswer answer = grant();
+
+    (void)state;
+    fresh_take(&holder, &answer, now_ns);
+    assert_true(holder_may_read());
+    fresh_heard(&holder, OTHER, &(struct raft_append_entries){.term = TERM + 1});
+    assert_false(holder_may_read());
+}
+
+static void a_holder_that_stops_ends_its_lease_and_takes_no_other(void **state)
+{
+    const Qfs__BarrierAnswer answer = grant();
+
+    (void)state;
+    fresh_take(&holder, &answer, now_ns);
+    assert_true(holder_may_read());
+    holder.stopping = true;
+    fresh_take(&holder, &answer, now_ns);
+    assert_false(holder_may_read());
+}
+
+static void entries_that_the_holder_has_missed_may_have_changed_any_file(void **state)
+{
+    const struct raft_append_entries later = {.term = TERM, .prev_log_index = LAST_INDEX + 1};
+    const Qfs__BarrierAnswer answer = grant();
+    const uint64_t file = 9;
+
+    (void)state;
+    fresh_take(&holder, &answer, now_ns);
+    assert_false(replica_fresh_for(&holder, LAST_INDEX - 1, &file, 1));
+    assert_true(replica_fresh_for(&holder, LAST_INDEX, &file, 1));
+    fresh_heard(&holder, LEADER, &later);
+    assert_false(replica_fresh_for(&holder, LAST_INDEX, &file, 1));
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -171,6 +229,11 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup(the_holder_counts_from_its_question_and_a_fifth_less, setup),
         cmocka_unit_test_setup(an_answer_of_an_earlier_term_gives_no_lease, setup),
         cmocka_unit_test_setup(a_write_waits_for_a_silent_holder_until_its_lease_ends, setup),
+        cmocka_unit_test_setup(no_lease_is_granted_while_the_leader_or_the_voters_change, setup),
+        cmocka_unit_test_setup(a_write_waits_for_what_each_holder_has_noted_in_this_term, setup),
+        cmocka_unit_test_setup(a_lease_ends_when_its_holder_hears_of_a_later_term, setup),
+        cmocka_unit_test_setup(a_holder_that_stops_ends_its_lease_and_takes_no_other, setup),
+        cmocka_unit_test_setup(entries_that_the_holder_has_missed_may_have_changed_any_file, setup),
     };
 
     if (argc > 1)

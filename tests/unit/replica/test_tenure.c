@@ -10,6 +10,7 @@
 
 #include "replica/member.h"
 #include "store/base/clock.h"
+#include "store/base/le.h"
 #include "store/base/units.h"
 
 enum { SESSION = 5, LEASE = 7, UNKNOWN = 8, INDEX = 20 };
@@ -25,6 +26,7 @@ static struct fake_raft {
 static size_t n_answers, n_proposals;
 static Qfs__KeepAliveAnswer answer;
 static struct store_op proposal;
+static uint8_t checkpoint[32]; /* of two leases: the id of each, and the time that it has left */
 static struct replica_request *request;
 
 #pragma GCC diagnostic push
@@ -97,6 +99,9 @@ void __wrap_submit_internal(struct replica *r, struct replica_request *req,
 {
     request = req;
     proposal = cmd->ops[0];
+    assert_true(proposal.bytes.len <= sizeof checkpoint);
+    if (proposal.bytes.len)
+        memcpy(checkpoint, proposal.bytes.data, proposal.bytes.len);
     n_proposals++;
 }
 
@@ -302,6 +307,68 @@ static void a_leader_that_was_paused_reads_keepalives_first_but_only_once(void *
     assert_int_equal(pass(2 * SECOND), 1);
 }
 
+static void one_keepalive_renews_some_leases_and_only_asks_about_others(void **state)
+{
+    uint64_t renewed = LEASE, asked = LEASE + 1;
+
+    (void)state;
+    grant(renewed, TTL_NS);
+    grant(asked, TTL_NS);
+    pass(SECOND);
+    ask((Qfs__KeepAlive){.renew = &renewed, .n_renew = 1, .ask = &asked, .n_ask = 1});
+    assert_true(answer.n_renewed == 1 && answer.renewed[0] == renewed);
+    assert_true(answer.n_asked == 1 && answer.asked[0] == asked);
+    assert_int_equal(answer.left_ns[0], TTL_NS - SECOND);
+    assert_int_equal(pass(TTL_NS - SECOND), 1);
+    assert_int_equal(proposal.ino, asked);
+}
+
+static void a_checkpoint_has_the_time_left_and_a_renewal_waits_until_it_is_cleared(void **state)
+{
+    struct store_life_event life = {.kind = STORE_LIFE_LEASE, .id = LEASE, .ttl_ns = 3600 * SECOND};
+    const Qfs__KeepAlive renewal = {.renew = &life.id, .n_renew = 1};
+
+    (void)state;
+    grant(LEASE + 1, 1000 * SECOND);
+    add(life);
+    assert_int_equal(pass(600 * SECOND), 1);
+    assert_int_equal(proposal.flags, STORE_LEASE_CHECKPOINT);
+    assert_int_equal(le64_get(checkpoint + 16), LEASE);
+    assert_int_equal(le64_get(checkpoint + 24), 3000 * SECOND);
+    life.left_ns = 3000 * SECOND;
+    add(life);
+    request->cb(request, 0, 0, 0);
+    ask(renewal);
+    assert_int_equal(answer.n_renewed + answer.n_gone, 0);
+    assert_int_equal(pass(0), 1);
+    assert_int_equal(le64_get(checkpoint), LEASE);
+    assert_int_equal(le64_get(checkpoint + 8), 0);
+    life.left_ns = 0;
+    add(life);
+    request->cb(request, 0, 0, 0);
+    pass(0);
+    ask(renewal);
+    assert_int_equal(answer.n_renewed, 1);
+}
+
+static void the_result_of_an_earlier_terms_lapse_does_not_let_a_session_be_renewed(void **state)
+{
+    struct replica_request *earlier;
+
+    (void)state;
+    add((struct store_life_event){.kind = STORE_LIFE_SESSION, .id = SESSION});
+    assert_int_equal(pass(2 * TTL_NS), 1);
+    earlier = request;
+    raft.term++;
+    pass(0);
+    assert_int_equal(pass(2 * TTL_NS), 1);
+    earlier->cb(earlier, 0, 0, 0);
+    pass(0);
+    ask((Qfs__KeepAlive){.session = SESSION});
+    assert_int_equal(n_answers, 1);
+    assert_false(answer.session);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(int argc, char **argv)
@@ -316,6 +383,9 @@ int main(int argc, char **argv)
         TEST(ends_come_in_groups_and_wait_for_none_of_an_earlier_term),
         TEST(a_leader_that_stops_or_is_deposed_ends_nothing),
         TEST(a_leader_that_was_paused_reads_keepalives_first_but_only_once),
+        TEST(one_keepalive_renews_some_leases_and_only_asks_about_others),
+        TEST(a_checkpoint_has_the_time_left_and_a_renewal_waits_until_it_is_cleared),
+        TEST(the_result_of_an_earlier_terms_lapse_does_not_let_a_session_be_renewed),
     };
 
     if (argc > 1)
