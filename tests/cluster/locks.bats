@@ -56,10 +56,27 @@ lost_lock() {
     same poll "$(said)" err
 }
 
+# lost_named_lock NAME FILE: the same for its descriptor 4 of a file in locks/. Opening that again takes the lock anew.
+lost_named_lock() {
+    "$1" fails ESTALE pread 4 0 10
+    "$1" fails ESTALE fsync 4
+    "$1" fails ESTALE flock 4 x
+    "$1" poll 4
+    same poll "$(said)" err
+    "$1" open 5 "$2" w
+    "$1" write 5 anew
+    "$1" fails ESTALE write 4 late
+    "$1" close 4
+    holds "$2" anew
+    "$1" close 5
+}
+
 # The first test of the file: in the everyday run only this one has a session-ttl that can run out.
 @test "a member that slept longer than session-ttl has lost its locks, and knows it when it wakes up" {
-    local f near
+    local f near named
     away_and_near
+    named=$QFS_ROOT/m$f/.quorum/locks/$T
+    A open 4 "$named" +
     A flock 3 x
     A pwrite 3 0 unfinished
     begins C "$f" flockw 3 x
@@ -78,6 +95,7 @@ lost_lock() {
     C pread 3 0 5
     same content "$(said)" fresh
     is_timed || long_sessions
+    lost_named_lock A "$named"
 }
 
 @test "a flock excludes on every member, shared and exclusive" {

@@ -86,6 +86,17 @@ below() { (cd "$L/$1/keys" && find . -type f | sed 's/..//' | sort | paste -sd' 
     as_nobody "rmdir $L/n"
 }
 
+@test "an ordinary user attaches nothing to the lease of another one" {
+    setpriv --reuid=1234 --regid=65534 --clear-groups bash -c "mkdir $L/o && echo 1h > $L/o/ttl" 3>&-
+    chmod 777 .
+    echo 1 >"$L/o/keys/$t/attached"
+    chmod 666 attached
+    fails_with 'not permitted' as_nobody "exec 9> $L/o/keys/$t/new"
+    fails_with 'not permitted' as_nobody "exec 9>> $L/o/keys/$t/attached"
+    fails_with 'not permitted' as_nobody "echo 1 > own; setfattr -n user.quorum.lease -v o own"
+    same attached "$(below o)" "$t/attached"
+}
+
 @test "a file below keys is opened only with the rights to the lease and to the file" {
     chmod 777 .
     mkdir "$L/r"
@@ -207,6 +218,14 @@ below() { (cd "$L/$1/keys" && find . -type f | sed 's/..//' | sort | paste -sd' 
     has_left a 5
 }
 
+@test "touch lets a lease outlast one that was granted later" {
+    mkdir "$L"/{a,later}
+    echo 1h >"$L/a/ttl"
+    echo 1h >"$L/later/ttl"
+    outlasts() { touch "$L/a" && (($(left later) < $(left a))); }
+    wait_until 10 outlasts
+}
+
 @test "touch of what has gone" {
     mkdir "$L/a"
     exec 8<"$L/a"
@@ -265,6 +284,21 @@ below() { (cd "$L/$1/keys" && find . -type f | sed 's/..//' | sort | paste -sd' 
     kill -9 "$(cat "$S/child")"
     in_hunt || echo 1 >"$L/a/ttl"
     wait_until 3 gone f
+}
+
+@test "alive says yes until the last writer of that lease has closed it" {
+    mkdir "$L"/{a,b}
+    echo 1h | tee "$L"/{a,b}/ttl
+    actor_start A as 0
+    A open 3 "$L/a/alive" w
+    A open 4 "$L/a/alive" +
+    A open 5 "$L/a/alive" r
+    same "another lease" "$(cat "$L/b/alive")" no
+    A close 3
+    wait_until 10 grep -qx 'quorumfs_leases_kept 1' "$Q/metrics"
+    same "with one writer" "$(cat "$L/a/alive")" yes
+    A close 4
+    becomes "with a reader" no cat "$L/a/alive"
 }
 
 @test "alive: opening it for reading keeps nothing" {

@@ -104,6 +104,22 @@ unpublished() {
     done
 }
 
+@test "what the holder wrote is committed before its lock becomes a shared one" {
+    needs_quorumfs
+    local row call exclusive shared
+    actor_start A
+    for row in 'flock x s' 'lock w r'; do
+        read -r call exclusive shared <<<"$row"
+        put f old
+        A open 3 f +
+        A "$call" 3 "$exclusive"
+        A pwrite 3 0 new
+        A "$call" 3 "$shared"
+        others_see "$MNT/.quorum/at/$(rev)/${T##*/}/f" new
+        A close 3
+    done
+}
+
 @test "a holder that is killed publishes nothing, through whichever open file it wrote" {
     needs_quorumfs
     local fd written
@@ -253,6 +269,23 @@ E
     A flock 3 u
     actor_end B
     C fails EAGAIN flock 3 s
+}
+
+@test "of processes that wait for a flock on one open file, one that is killed leaves it to the other" {
+    touch f
+    actor_start A
+    actor_start B
+    A open 3 f w
+    B open 3 f w
+    actor_fork B C
+    A flock 3 x
+    begins B flockw 3 x
+    C fails EAGAIN flock 3 x
+    begins C flockw 3 x
+    actor_signal B KILL
+    A flock 3 u
+    actor_end C
+    A fails EAGAIN flock 3 s
 }
 
 @test "a waiter that is killed is forgotten, and the next one gets the lock" {

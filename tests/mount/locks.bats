@@ -171,6 +171,21 @@ P
     touch "$S/B.end"
 }
 
+@test "a waiter keeps waiting when another one dies, or when its own process asks without waiting" {
+    local name
+    for name in A B C; do actor_start $name; done
+    A open 3 "$D" w
+    B open 3 "$D" r
+    actor_fork B child
+    actor_begin child flockw 3 x # counts as a request of B, which has opened the file
+    actor_begin C open 3 "$D" w
+    wait_until 10 has_waiters 2
+    B fails EAGAIN open 4 "$D" wn
+    actor_signal C KILL
+    A close 3
+    actor_end child
+}
+
 @test "with O_NONBLOCK it is held or EAGAIN" {
     actor_start A
     actor_start B

@@ -131,6 +131,18 @@ sys.exit(libc.renameat2(-100, b"b", -100, b"c", 2) and ctypes.get_errno())'
     becomes "of a name inside" "$(printf '%s\n' 'rename out/g a/g' 'rename a a2' 'rename a2 a')" there a/g
 }
 
+@test "quorumfs watch gives its command both paths when a directory above is moved away and back" {
+    local handler='echo "$QUORUMFS_EVENT:$QUORUMFS_OLD_PATH:$QUORUMFS_PATH" >>"$0"; [ $QUORUMFS_EVENT = rename ]'
+    mkdir a other
+    R0=$(rev)
+    mv a b
+    mv other another
+    mv b a
+    put a/f 1
+    fails_with 'failed with status 1' within 30 "$QUORUMFS" watch "$T/a/f" --mount "$MNT" --since "$R0" -- sh -c "$handler" "$S/ran"
+    same runs "$(sed "s|$t/||g" "$S/ran" | paste -sd' ')" 'rename:a:b rename:b:a put::a/f'
+}
+
 @test "the rename of a file is none of a directory above" {
     echo 1 >a
     mv a c
