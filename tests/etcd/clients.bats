@@ -69,6 +69,14 @@ lines_of() { paste -sd' ' "$1"; }
     absent a
 }
 
+@test "an ordinary user cannot set the TTL of a lease as migrate does" {
+    as_user 1234 post lease/grant '{"ID":77,"TTL":1000}'
+    has "$(rude set_lease 1234)" 'permission denied'
+    has "$(post lease/timetolive '{"ID":77}')" '"grantedTTL":"1000"'
+    same "the outcome for root" "$(rude set_lease 0)" 0
+    has "$(post lease/timetolive '{"ID":77}')" '"grantedTTL":"2000"'
+}
+
 @test "the Lock service and etcdctl lock wait for each other" {
     local holder waiter lease
     lease=$(grant)
@@ -129,6 +137,17 @@ with client.lock("l", ttl=3600) as lock:
     assert lock.is_acquired() and pathlib.Path("../locks/l").exists()
 assert not lock.is_acquired()
 END
+}
+
+@test "a watch from revision 1 lists anew if a file is older than the keys" {
+    local DIR=$S/data MNT=$QFS_ROOT/older ETCD
+    ETCD=127.0.0.1:$(api_port)
+    serve_start
+    ctl put /a one
+    within 60 "$QUORUMFS" config "$DIR" set etcd-keys off
+    within 60 "$QUORUMFS" config "$DIR" set etcd-keys on
+    fails_with 'has been compacted' ctl watch /a --rev 1
+    serve_stop
 }
 
 @test "a new cluster can begin above the revision of an etcd, whose watchers then list anew" {

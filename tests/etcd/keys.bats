@@ -37,6 +37,16 @@ entries() { find . -mindepth 1 | wc -l; }
 @test "an observer hears of each leader and of what it proclaims" { keys elections; }
 
 @test "only its owner and root use a lease" { keys lease_of_another; }
+
+@test "a TTL is kept within its limits, and a huge one is refused" { keys ttl_limits; }
+
+@test "a keepalive renews its lease, and asking for the time left does not" { keys renewal; }
+
+@test "the mount lists all keys of a lease that has over a thousand" { keys many_keys_of_lease; }
+
+@test "watchers of one range get the events of their own user and start" { keys watchers_of_one_range; }
+
+@test "locks with similar names are independent, and get a lease if they name none" { keys similar_locks; }
 @test "a watcher gets no event that it filters out, or that is before its start" { keys watch_options; }
 @test "no two watchers of a stream have one id, and none has an empty range" { keys watch_ids; }
 @test "a waiter that has gone, or has lost its lease, gets no lock" { keys waiters_that_leave; }

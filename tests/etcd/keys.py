@@ -9,6 +9,7 @@ import json
 import os
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -406,6 +407,41 @@ def lease_is_private(lease: Message) -> None:
         expect("the time that is left", call("lease/timetolive", each)["TTL"], "-1")
 
 
+def ttl_limits() -> None:
+    for asked, granted in (-1, 2), (1, 2), (3, 3), (9 * 10**9, 2**60 // 10**9):
+        lease = call("lease/grant", {"TTL": asked})
+        send("lease/revoke", {"ID": lease["ID"]}).read()  # it may have expired
+        expect(f"a TTL of {asked}", int(lease["TTL"]), granted)
+    refusal = json.load(send("lease/grant", {"TTL": 9 * 10**9 + 1}))
+    expect("a longer one", refusal.get("error"), "etcdserver: too large lease TTL")
+
+
+def renewal() -> None:
+    kept, later = [{"ID": call("lease/grant", {"TTL": 1000})["ID"]} for _ in range(2)]
+    deadline = time.monotonic() + 100
+
+    def left(lease: Message) -> int:
+        return int(call("lease/timetolive", lease)["TTL"])
+
+    while left(later) >= left(kept):
+        expect("it outlasts the later lease in time", time.monotonic() < deadline, True)
+        call("lease/keepalive", kept)
+        time.sleep(0.05)
+
+
+def many_keys_of_lease() -> None:
+    """The mount reads the files of a lease in pages of 1,000."""
+    lease = call("lease/grant", {"TTL": 1000})["ID"]
+    names = [f"{i:04}" for i in range(1001)]
+    steps = [{"request_put": {"key": b64(PREFIX + name), "lease": lease}} for name in names]
+    for first in range(0, len(steps), 128):
+        call("kv/txn", {"success": steps[first : first + 128]})
+    directory = f"{MOUNT}/.quorum/leases/" + os.getxattr(names[0], "user.quorum.lease").decode()
+    expect("its files", sorted(os.listdir(f"{directory}/keys{PREFIX}")), names)
+    os.rmdir(directory)
+    expect("keys after the lease", call("kv/range", ALL).get("kvs"), None)
+
+
 def watch_options() -> None:
     first = put(["a"])
     deletes, puts = Watch(filters=["NOPUT"]), Watch(filters=["NODELETE"])
@@ -419,6 +455,23 @@ def watch_options() -> None:
     expect("without deletes", puts.events(2), [events[0], events[2]])
     later = [event for event in events if event[0] >= first + 3]
     expect("from a future revision", future.events(len(later)), later)
+
+
+def watchers_of_one_range() -> None:
+    """Watchers that were created one after the other share a response if they are alike."""
+    os.chmod(".", 0o755)
+    put(["secret"])
+    os.chown("secret", 65533, 0)
+    os.chmod("secret", 0o600)
+    first = put(["open"]) + 1
+    watches = []
+    for uid, start in (0, 0), (0, first + 1), (0, 0), (65532, 0), (65533, 0), (65532, 0):
+        with as_nobody(uid):
+            watches.append((uid, start, Watch(start_revision=start)))
+    secret, other = (put(["secret"]), "PUT", "secret"), (put(["open"]), "PUT", "open")
+    for uid, start, watch in watches:
+        wanted = other if uid == 65532 or start > secret[0] else secret
+        expect(f"the first event of user {uid} from {start}", watch.events(1)[0], wanted)
 
 
 def watch_ids() -> None:
@@ -456,6 +509,17 @@ def unlock() -> None:
         released = revision(call("lock/unlock", {"key": held["key"]}))
         expect("the next holder", name_of(waiter.result()), queued)
         expect("it comes after the first", revision(waiter.result()), released)
+
+
+def similar_locks() -> None:
+    for name in "l.", "l0", "l":
+        key = call("lock/lock", {"name": b64(PREFIX + name)})["key"]
+        (kv,) = call("kv/range", {"key": key})["kvs"]
+        expect("its own lease", call("lease/timetolive", {"ID": kv["lease"]})["grantedTTL"], "60")
+    held = call("kv/range", ALL)["kvs"]
+    expect("the locks that are held", len(held), 3)
+    for kv in held:
+        call("lease/revoke", {"ID": kv["lease"]})
 
 
 def waiters_that_leave() -> None:

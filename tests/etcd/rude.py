@@ -490,4 +490,11 @@ def waiting() -> None:
     expect("calls that waited, beside the one whose deadline has passed", waited, 9999)
 
 
+def set_lease() -> None:
+    """Gives lease 77 a TTL of 2,000 s as the user ARGUMENT, and prints the outcome."""
+    os.seteuid(int(sys.argv[3]))
+    client = Http2()
+    print(client.outcome(client.send("/quorumfs.Move/SetLease", message(b"\x08\x4d\x10\xd0\x0f"))))
+
+
 globals()[sys.argv[1]]()
