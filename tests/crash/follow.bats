@@ -119,3 +119,17 @@ is_told_and_whole() {
     echo mine >work/live/f1 && echo 2 | tee "$T"/f{1..20} >"$T/conf"
     each_flush_fails syncfs is_told_and_whole "$QUORUMFS" "${follow[@]}" --plain
 }
+
+# ---- New directories ----
+
+@test "a follower flushes the name of each directory that it makes for DIR and for its state" {
+    local layout
+    for layout in '' --plain; do
+        rm -r work && mkdir -p work/{etc,var}
+        record follow --once "$T" work/etc/app/live --state work/var/state $layout
+        in_order 'mkdir etc/app' 'fsync etc'
+        in_order 'mkdir etc/app/live' 'fsync etc/app'
+        in_order 'mkdir var/state' 'fsync var'
+        in_order 'mkdir var/STATE' 'fsync var/state'
+    done
+}

@@ -63,11 +63,10 @@ int secret_file_deliver(struct client *c, const struct secret_file *f)
     if (f->path && rename(f->temporary, f->path))
         return client_fail(c, "the token is in \"%s\", which cannot be renamed: %s", f->temporary,
                            strerror(errno));
-    if (f->path && fds_sync_parent(f->path))
-        client_warn("a power failure may lose \"%s\", since its directory cannot be synced: %s",
-                    f->path, strerror(errno));
-    if (f->path)
+    if (f->path) {
+        path_flush_name(f->path);
         return 0;
+    }
     if (!fstat(STDOUT_FILENO, &st) && S_ISREG(st.st_mode) && st.st_mode & (S_IRGRP | S_IROTH))
         client_warn(
             "the secret goes to a file that other users can read: chmod 600 it, or use -o FILE");

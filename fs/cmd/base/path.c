@@ -5,7 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
+
+#include "store/base/fds.h"
 
 bool path_is_within(const char *path, const char *top)
 {
@@ -122,4 +125,21 @@ const char *path_take_text(struct client *c, int fd)
 const char *path_read_text(struct client *c, const char *dir, const char *name)
 {
     return path_take_text(c, open(client_format(c, "%s/%s", dir, name), O_RDONLY | O_CLOEXEC));
+}
+
+void path_flush_name(const char *path)
+{
+    const int error = fds_sync_parent(path);
+
+    if (error)
+        client_warn("a power failure may lose \"%s\", since its directory cannot be synced: %s",
+                    path, strerror(error));
+}
+
+int path_make_dir(const char *path, mode_t mode)
+{
+    if (mkdir(path, mode))
+        return errno == EEXIST ? 0 : errno;
+    path_flush_name(path);
+    return 0;
 }

@@ -1,7 +1,9 @@
 /* Users type relative paths, with dots and through links, and often of names that do not exist yet.
- * These functions bring such paths into one form, and read local files. */
+ * These functions bring such paths into one form, read local files and make directories. */
 #ifndef QFS_FS_CMD_BASE_PATH_H
 #define QFS_FS_CMD_BASE_PATH_H
+
+#include <sys/types.h>
 
 #include "fs/cmd/base/client.h"
 
@@ -24,5 +26,10 @@ int path_read_all(int fd, struct buf *out);
 const char *path_take_text(struct client *c, int fd);
 /* The same for a file of this machine. */
 const char *path_read_text(struct client *c, const char *dir, const char *name);
+
+/* Makes a new name outlast a power failure, or warns. */
+void path_flush_name(const char *path);
+/* Makes a directory and flushes its name, unless that exists. 0 or an errno, also left in errno. */
+int path_make_dir(const char *path, mode_t mode);
 
 #endif

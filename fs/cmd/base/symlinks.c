@@ -116,7 +116,7 @@ int symlinks_resolve_trusted(struct client *c, const char *absolute, const char 
 int symlinks_open_parent(struct client *c, const char *resolved)
 {
     const int flags = O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
-    char *rest = client_format(c, "%s", resolved + 1);
+    char *const names = client_format(c, "%s", resolved + 1), *rest = names;
     int fd = open("/", flags);
 
     for (const char *name; fd >= 0 && (name = strsep(&rest, "/")) && rest;) {
@@ -124,8 +124,10 @@ int symlinks_open_parent(struct client *c, const char *resolved)
         int error;
 
         fd = openat(above, name, flags);
-        if (fd < 0 && errno == ENOENT && (!mkdirat(above, name, 0755) || errno == EEXIST))
+        if (fd < 0 && errno == ENOENT && (!mkdirat(above, name, 0755) || errno == EEXIST)) {
+            path_flush_name(client_format(c, "%.*s", (int)(rest - names), resolved));
             fd = openat(above, name, flags);
+        }
         error = errno;
         close(above);
         errno = error;

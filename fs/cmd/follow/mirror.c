@@ -131,7 +131,7 @@ int mirror_open(struct client *c, const char *dir, struct mirror *m, bool *inter
     if (trees_mount_of(c, m->dir))
         return client_usage(c, "\"%s\" is in a quorumfs: DIR has to be a local directory", dir);
     state_dir_make_parents(c, m->dir, 0755);
-    error = mkdir(m->dir, 0755) && errno != EEXIST ? errno : 0;
+    error = path_make_dir(m->dir, 0755);
     m->fd = error ? -1 : open(m->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (m->fd < 0)
         return cannot(m, "make or open", error ? error : errno);

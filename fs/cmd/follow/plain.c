@@ -60,7 +60,7 @@ static int open_state(struct plain *p, int cause, struct mirror *m, bool *interr
     struct stat st;
     int error;
 
-    if ((mkdir(p->state, 0700) && errno != EEXIST) || lstat(p->state, &st))
+    if (path_make_dir(p->state, 0700) || lstat(p->state, &st))
         return client_fail(c, "cannot make \"%s\": %s; --state names another place", p->state,
                            strerror(errno == ENOENT && cause ? cause : errno));
     if (!S_ISDIR(st.st_mode) || st.st_uid != geteuid())
@@ -238,13 +238,20 @@ static bool is_saved(struct install *in, const char *path, int64_t saved)
            !lstat(to.name, &found) && plain_is_same(in, &from, &to, &st, &found);
 }
 
+/* Saved files may have many directories, so these get no flush each. The copy reports a failure. */
+static void make_parents_unflushed(struct client *c, const char *path)
+{
+    for (const char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/'))
+        (void)mkdir(client_format(c, "%.*s", (int)(slash - path), path), 0700);
+}
+
 static int save_original(struct install *in, const char *path, int64_t saved)
 {
     const struct side_entry to = {.dir = AT_FDCWD, .name = plain_saved_path(in, saved, path)};
     struct side_entry from;
     const int error = side_find(&in->target, path, &from);
 
-    state_dir_make_parents(in->p->c, to.name, 0700);
+    make_parents_unflushed(in->p->c, to.name);
     return error ? error : copy_original(in, &from, &to);
 }
 
@@ -542,7 +549,7 @@ static int save_if_file(struct install *in, const char *path)
     int error = side_stat(&in->target, path, &from, &st);
 
     if (!error && S_ISREG(st.st_mode)) {
-        state_dir_make_parents(in->p->c, to.name, 0700);
+        make_parents_unflushed(in->p->c, to.name);
         error = copy_original(in, &from, &to);
     }
     if (!error || error == ENOENT)

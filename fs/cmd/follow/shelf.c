@@ -1,4 +1,5 @@
 #include "fs/cmd/follow/shelf.h"
+#include "fs/cmd/base/path.h"
 #include "fs/cmd/follow/clone.h"
 #include "fs/cmd/follow/state_dir.h"
 
@@ -63,7 +64,7 @@ static const char *prepare(struct client *c, struct shelf *s, int dir, const cha
         return strerror(errno);
     if (st.st_dev != other.st_dev || st.st_ino == other.st_ino)
         return is_mount_point;
-    if (mkdir(s->path, 0700) && errno != EEXIST)
+    if (path_make_dir(s->path, 0700))
         return client_format(c, "cannot make \"%s\": %s", s->path, strerror(errno));
     s->fd = open(s->path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (s->fd < 0 || fstat(s->fd, &other))

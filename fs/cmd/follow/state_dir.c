@@ -49,8 +49,7 @@ int state_dir_make_parents(struct client *c, const char *path, mode_t mode)
     int error = 0;
 
     for (const char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/'))
-        if (mkdir(client_format(c, "%.*s", (int)(slash - path), path), mode) && errno != EEXIST &&
-            !error)
+        if (path_make_dir(client_format(c, "%.*s", (int)(slash - path), path), mode) && !error)
             error = errno;
     return error;
 }
