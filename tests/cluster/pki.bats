@@ -1,6 +1,7 @@
 # Members whose machines have certificates of an authority (tls-ca, tls-cert, tls-key).
 load ../lib/harness
 load ../lib/cluster
+load ../lib/readers
 
 # certificate NAME SUBJECT-ALT-NAME: $QFS_ROOT/NAME.pem, key and certificate, signed by the authority $CA.
 certificate() {
@@ -33,7 +34,7 @@ setup_file() {
     done
     wait_all_follow
 }
-teardown_file() { cluster_file_end; }
+teardown_file() { readers_end && cluster_file_end; }
 setup() { enter_cluster_test; }
 teardown() { leave_cluster_test; }
 
@@ -64,6 +65,24 @@ unhealthy() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
     write_on 4 by4 hello
     everywhere by4 hello
     member_take_out 4
+}
+
+# bats test_tags=slow
+@test "a reader and the members check each other's certificates, also after it has joined" {
+    local line
+    allow_readers
+    line=$(reader_line)
+    certificate reader IP:127.0.0.1
+    authority unknown
+    fails_with 'not from a CA in tls-ca' reader_join r1 "$line" --tls-cert "$QFS_ROOT/reader.pem" --tls-ca "$QFS_ROOT/unknown.pem"
+    reader_join r1 "$line" --tls-cert "$QFS_ROOT/reader.pem"
+    QUORUMFS_TLS_CA=$QFS_ROOT/unknown.pem refused_reader_start r1
+    wait_until 30 says r1 'not from a CA in tls-ca'
+    readers_end r1
+    CA=unknown certificate reader IP:127.0.0.1
+    refused_reader_start r1
+    wait_until 30 says r1 'not from a CA in tls-ca'
+    readers_end r1
 }
 
 # bats test_tags=slow

@@ -509,6 +509,27 @@ asks() {
     wait_until 30 says rold 'it belongs to another cluster; after a restore, join again$'
 }
 
+@test "a reader with the key of another one is not fed" {
+    lone_member
+    reader_join rone "$(reader_line)"
+    reader_join rtwo "$(reader_line)"
+    cp "$QFS_ROOT"/{drtwo,drone}/member.pem
+    refused_reader_start rone
+    wait_until 30 says rone 'its key is not that of reader'
+}
+
+@test "a machine joins no other cluster than that of its join token" {
+    local line address
+    lone_member
+    line=$(reader_line)
+    address=$(cat "$L/.quorum/members/1/address")
+    member_end "$LONE"
+    rm -r "$QFS_ROOT/d$LONE"
+    q init "$QFS_ROOT/d$LONE" --listen "$address" --closed yes "${PATIENT[@]}"
+    members_start "$LONE"
+    fails_with 'another one answers there than the join token names' reader_join rastray "$line"
+}
+
 is_past() { ((${EPOCHREALTIME/[.,]/} > $1)); }
 
 # bats test_tags=timed

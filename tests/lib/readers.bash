@@ -41,6 +41,12 @@ readers_start() {
     for name; do wait_until 30 reader_is_fed "$name" || return 1; done
 }
 
+# refused_reader_start NAME: mounts one that nobody will feed. Its start waits for the timeout.
+refused_reader_start() {
+    allow_log 'before it has caught up with the members'
+    QUORUMFS_TIMEOUT=1s members_start "$1"
+}
+
 # readers_add NAME...: joins and starts them. Their settings can come from QUORUMFS_NAME.
 readers_add() {
     local name line

@@ -250,6 +250,28 @@ static void others_show_a_certificate_for_their_key_and_name(void **state)
         signer_free(*at);
 }
 
+static void a_certificate_is_of_no_use_without_its_key(void **state)
+{
+    struct signer root = sign(NULL, "root", NULL, NULL, -HOUR, HOUR);
+    struct signer one = sign(&root, "one", "DNS:host1", NULL, -HOUR, HOUR);
+    struct pki *p = must_read(&(struct replica_tls){.ca = save("ca", PLAIN, &root.cert, 1, NULL, NULL)});
+    struct keys k = member_key();
+    char text[160];
+
+    (void)state;
+    for (int has_key = 0; has_key <= 1; has_key++) {
+        X509 *shown[] = {k.chain[0], keys_link(&k, has_key ? one.key : k.key), one.cert};
+
+        assert_int_equal(pki_judge(p, shown, 3, "host1", text, sizeof text), has_key);
+        X509_free(shown[1]);
+    }
+    assert_false(pki_judge(p, &one.cert, 1, "host1", text, sizeof text));
+    pki_free(p);
+    keys_fini(&k);
+    signer_free(&one);
+    signer_free(&root);
+}
+
 static int make_dir(void **state)
 {
     (void)state;
@@ -272,6 +294,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(files_are_read_as_people_save_them),
         cmocka_unit_test(what_does_not_fit_is_refused_by_name),
         cmocka_unit_test(others_show_a_certificate_for_their_key_and_name),
+        cmocka_unit_test(a_certificate_is_of_no_use_without_its_key),
     };
 
     if (argc > 1)

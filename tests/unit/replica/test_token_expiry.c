@@ -143,7 +143,7 @@ static int teardown(void **state)
     return 0;
 }
 
-static void connect_with(enum secret secret, struct visitor *out)
+static void say_hello(enum secret secret, struct visitor *out)
 {
     Qfp__Hello hello = QFP__HELLO__INIT;
     Qfp__Call call = QFP__CALL__INIT;
@@ -156,6 +156,11 @@ static void connect_with(enum secret secret, struct visitor *out)
     out->hello = qfp__call__unpack(NULL, qfp__call__pack(&call, packed), packed);
     shown_key = keys[secret];
     server.n_strangers++;
+}
+
+static void connect_with(enum secret secret, struct visitor *out)
+{
+    say_hello(secret, out);
     active_token_welcome(&server, out);
     assert_int_equal(out->is_refused, out->stage != VISITOR_SERVED);
 }
@@ -359,6 +364,20 @@ static void a_token_ends_by_a_rename_and_by_a_compacted_removal(void **state)
     assert_false(outlasts_round());
 }
 
+static void a_member_that_lags_admits_nobody_until_it_has_caught_up(void **state)
+{
+    (void)state;
+    is_fresh = false;
+    say_hello(CURRENT, &follower);
+    follower.heard_ns = now_ns;
+    follower.barrier = 1;
+    assert_false(outlasts_round());
+    assert_int_equal(follower.stage, VISITOR_WAITS);
+    server.barrier.done(&server.barrier);
+    assert_true(outlasts_round());
+    active_token_leave(&server, &follower);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(int argc, char **argv)
@@ -375,6 +394,7 @@ int main(int argc, char **argv)
         TEST(a_connection_ends_if_its_member_cannot_learn_of_revocations),
         TEST(a_token_ends_when_another_user_could_change_it),
         TEST(a_token_ends_by_a_rename_and_by_a_compacted_removal),
+        TEST(a_member_that_lags_admits_nobody_until_it_has_caught_up),
     };
 
     if (argc > 1)

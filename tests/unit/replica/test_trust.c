@@ -40,6 +40,9 @@ static const struct decision {
     {"a member that came while we were away", {{5, 'e', VOUCHED}, {2, 'b', 0}}, TRUST_MEMBER, ""},
     {"two that came while we were away", {{6, 'f', VOUCHED}, {5, 'e', VOUCHED}, {2, 'b', 0}}, TRUST_MEMBER, ""},
     {"a member that nobody knows", {{5, 'e', 0}}, TRUST_NONE, "no member that is known here vouches for member 5"},
+    {"a new member that only stands beside a known one", {{5, 'e', 0}, {2, 'b', 0}}, TRUST_NONE, ""},
+    {"a new member for which a removed one vouches", {{5, 'e', VOUCHED}, {3, 'c', 0}}, TRUST_NONE, ""},
+    {"a new member for which a wrong key of a known one vouches", {{5, 'e', VOUCHED}, {2, 'x', 0}}, TRUST_NONE, ""},
     {"a member for which an invitation vouches", {{5, 'e', VOUCHED}, {0, 'i', 0}}, TRUST_NONE, "no member that is known here vouches for member 5"},
     {"a guest with an open invitation", {{0, 'g', VOUCHED}, {0, 'i', 0}}, TRUST_GUEST, ""},
     {"a guest with one that has ended", {{0, 'g', VOUCHED}, {0, 'j', 0}}, TRUST_NONE, "its join token is not known here: it was used, has expired, or is of another cluster"},
@@ -281,6 +284,25 @@ static void an_invitation_is_read_as_people_paste_it(void **state)
     buf_fini(&why);
 }
 
+static void a_certificate_in_a_chain_vouches_only_for_what_it_has_signed(void **state)
+{
+    struct keys one = member_key(1, NULL), other = member_key(1, NULL), two = member_key(2, &one);
+    struct trust_cert chain[KEYS_CHAIN_MAX];
+    struct invite invite = {.n = 2};
+
+    (void)state;
+    assert_int_equal(trust_read(two.chain, two.n, chain), 2);
+    assert_false(invite_names(&invite, chain, 2));
+    memcpy(invite.members[1].key, chain[1].key, INVITE_KEY_SIZE);
+    assert_true(invite_names(&invite, chain, 2));
+    assert_int_equal(trust_read((X509 *[]){other.chain[0], one.chain[0]}, 2, chain), 2);
+    assert_false(chain[0].by_next);
+    assert_false(invite_names(&invite, chain, 2));
+    keys_fini(&one);
+    keys_fini(&other);
+    keys_fini(&two);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -288,6 +310,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_key_is_the_same_after_it_was_in_a_file), cmocka_unit_test(vouching_is_for_one_key),
         cmocka_unit_test(keys_are_encoded_as_openssl_does_it),
         cmocka_unit_test(an_invitation_is_read_as_people_paste_it),
+        cmocka_unit_test(a_certificate_in_a_chain_vouches_only_for_what_it_has_signed),
     };
 
     if (argc > 1)
