@@ -92,6 +92,8 @@ hash_kv() { ctl endpoint hashkv "$@" | cut -d, -f2; }
     same alarms "$(ctl alarm list)" ""
     fails_with "space exceeded" ctl put /second <big
     same alarms "$(ctl alarm list)" "memberID:1 alarm:NOSPACE "
+    run as_user 1234 ctl alarm disarm
+    same "alarms after a user's disarm" "$(ctl alarm list)" "memberID:1 alarm:NOSPACE "
     same disarmed "$(ctl alarm disarm)" "memberID:1 alarm:NOSPACE "
     same "alarms after disarm" "$(ctl alarm list)" ""
     fails_with "space exceeded" ctl put /second <big

@@ -75,6 +75,17 @@ signed() {
     same "with the key of a reader" "$(takers "$(signed "$claim" 3 ro)")" ""
 }
 
+@test "a reader that may write only some paths makes no token for one that may write all" {
+    local claim
+    claim=$(claim $((EPOCHSECONDS + 3600)))
+    reader_with_api rsome --write app
+    caught_up rw
+    caught_up ro
+    same "under its own id" "$(takers "$(signed "$claim" "$(reader_id rsome)" rsome)")" "ro "
+    same "under the id of the other" "$(takers "$(signed "$claim" "$(reader_id rw)" rsome)")" ""
+    readers_end rsome
+}
+
 @test "a token that was never used is refused after its end" {
     same "before its end" "$(takers "$(signed "$(claim $((EPOCHSECONDS + 3600)))" 3 3)")" "1 2 rw ro "
     same "after its end" "$(takers "$(signed "$(claim $((EPOCHSECONDS - 60)))" 3 3)")" ""

@@ -61,6 +61,14 @@ showing() {
     ETCD=unix://$QFS_ROOT/socket ctl alarm list
 }
 
+@test "an ordinary user neither compacts the keys nor sets the time of a lease" {
+    ctl put "${T#"$MNT"}/f" v
+    fails_with 'permission denied' as_user 1234 ctl compact "$(rev)"
+    printf '\0\0\0\0\0' >"$S/empty-message"
+    has "$(as_user 1234 get /quorumfs.Move/SetLease --http2-prior-knowledge --include \
+        -H 'content-type: application/grpc' --data-binary @- <"$S/empty-message")" 'grpc-status: 7'
+}
+
 all_threads_are_stopped() { ! grep -h ^State "/proc/$(daemon_pid)"/task/*/status | grep -v stopped; }
 
 @test "a client that has closed its socket is not taken for root" {
@@ -131,6 +139,42 @@ clientURLs":["http://'"$(hostname)"':2379"]}]}'
     users "boss:0:0:*\n"
     wait $watcher
     has "$(tail -1 "$S/said")" '"code":16'
+}
+
+# key NAME: the key of a file in this test's directory, in base64.
+key() { printf %s "${T#"$MNT"}$1" | base64 -w0; }
+
+@test "a client has the groups of its process at the Unix socket, and of its account on loopback" {
+    local get socket=(--unix-socket "$QFS_ROOT/socket")
+    get=(post kv/range "{\"key\":\"$(key /f)\"}")
+    chmod 755 .
+    install -m 640 -g 1 <(echo secret) f
+    has "$(AS='setpriv --reuid 1234 --regid 1 --clear-groups' "${get[@]}" "${socket[@]}")" '"value"'
+    has "$(AS='setpriv --reuid 1234 --regid 5 --groups 0,1' "${get[@]}" "${socket[@]}")" '"value"'
+    has "$(AS='setpriv --reuid 1 --regid 5 --groups 6' "${get[@]}" "${socket[@]}")" 'permission denied'
+    chgrp "$(id -g daemon)" f
+    has "$(as_user "$(id -u daemon)" "${get[@]}")" '"value"'
+    chgrp 0 f
+    has "$(as_user 54321 "${get[@]}")" 'permission denied'
+}
+
+@test "watchers of one range each get only what their own user and groups may read" {
+    local name names=(owner other member alone primary) watchers=()
+    chmod 755 .
+    install -m 640 -o 1234 -g 77 /dev/null f
+    users "$(printf "%s:$HASH\n" owner:1234:5,6 other:1235:5,6 member:1235:5,77 alone:1235:5 primary:1235:77)"
+    for name in "${names[@]}"; do
+        post watch "{\"create_request\":{\"key\":\"$(key /)\",\"range_end\":\"$(key 0)\"}}" -N \
+            -H "Authorization: $(token_of "$name" secret)" >"$S/$name" &
+        watchers+=($!)
+        wait_until 30 grep -q created "$S/$name"
+    done
+    put f secret
+    install -m 644 /dev/null last
+    for name in "${names[@]}"; do wait_until 30 grep -q "$(key /last)" "$S/$name"; done
+    rm "$USERS"
+    wait "${watchers[@]}"
+    same "who was told" "$(cd "$S" && grep -l "$(base64 "$T/f")" "${names[@]}" | xargs)" 'owner member primary'
 }
 
 @test "the file of users counts only if others can neither read nor replace it" {

@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -362,6 +363,55 @@ static void a_check_of_a_lease_lasts_a_minute_or_until_the_roles_change(void **s
     assert_true(checks_lease(client, &renewal.base));
 }
 
+static void a_mistyped_id_is_not_taken_for_that_of_root(void **state)
+{
+    static const char *const ids[] = {"4294967296:8", "0x7:8", "-0:8", "7:4294967296",
+                                      "7:staff",      "7:0x8", "7:",   "7:8,"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof ids / sizeof *ids; i++) {
+        struct identity *client = NULL;
+        char line[40];
+
+        snprintf(line, sizeof line, "ann:%s:*", ids[i]);
+        write_rules(RULES_USERS, line);
+        if (ann() || identity_of_setting(server.who, ids[i], &client) != QE_NOENT)
+            fail_msg("\"%s\" is accepted", ids[i]);
+    }
+}
+
+static void the_ranges_of_roles_add_up_and_a_bad_line_grants_nothing(void **state)
+{
+    static const struct {
+        const char *roles, *key, *end;
+        bool allows;
+    } rows[] = {
+        {"app read m z\nweb read a m", "a", "z", true},
+        {"app read a z\nweb read b c", "y", "", true},
+        {"app read a %00\nweb read b c", "y", "", true},
+        {"app read a c\nweb read b %00", "a", "z", true},
+        {"app read a c\nweb read d z", "a", "z"},
+        {"app read a m\nweb write m z", "a", "z"},
+        {"app read a c", "c", ""},
+        {"app read b c", "a", "c"},
+        {"app\napps read a z", "b", ""},
+        {"app read a z more", "b", ""},
+        {"app reads a z", "b", ""},
+        {"app read a z%", "a", ""},
+    };
+    struct identity *client = client_with_role();
+
+    (void)state;
+    write_rules(RULES_USERS, "ann::app,web:" HASH);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const struct store_range range = {kit_str(rows[i].key), kit_str(rows[i].end)};
+
+        write_rules(RULES_ROLES, rows[i].roles);
+        if (permit_read(&server, client, &range) != rows[i].allows)
+            fail_msg("wrong answer with \"%s\"", rows[i].roles);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -376,6 +426,8 @@ int main(void)
         TEST(a_call_waits_for_changes_of_the_rules_that_its_member_lacks),
         TEST(a_client_loses_its_rights_with_its_roles),
         TEST(a_check_of_a_lease_lasts_a_minute_or_until_the_roles_change),
+        TEST(a_mistyped_id_is_not_taken_for_that_of_root),
+        TEST(the_ranges_of_roles_add_up_and_a_bad_line_grants_nothing),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -774,6 +774,71 @@ static void a_transaction_touches_the_first_name_of_its_paths(void **state)
     assert_false(touches(&(struct store_range){B("/app"), B("/apq")}, keys, &n));
 }
 
+struct watcher {
+    struct store_reader *reader;
+    struct store_user user;
+    struct store_range range;
+};
+
+static int judge_regrant(void *data, const struct store_kv_regrant *regrant)
+{
+    const struct watcher *w = data;
+
+    return store_kv_regrant_for(w->reader, &w->user, &w->range, regrant);
+}
+
+/* Whether the newest revision makes a watcher of the range list its keys anew. */
+static bool lists_anew(struct kit *k, uint32_t uid, const char *key, const char *end)
+{
+    struct watcher w = {k->r, {uid, uid}, {kit_str(key), kit_str(end)}};
+    int64_t rev, position, rows_left = INT64_MAX;
+    int err;
+
+    assert_int_equal(store_read_begin(k->r, &rev), 0);
+    position = store_kv_position(rev);
+    err = store_kv_regrants(k->r, &position, rev, &rows_left, judge_regrant, &w);
+    store_read_end(k->r);
+    assert_true(!err || err == QE_PERM);
+    return err;
+}
+
+static void add_100_directories(struct kit *k, uint64_t parent, int batch)
+{
+    struct store_op ops[100];
+    char names[100][24];
+
+    for (int i = 0; i < 100; i++) {
+        snprintf(names[i], sizeof names[i], "%d-%d", batch, i);
+        ops[i] = (struct store_op){.kind = STORE_OP_MKDIR,
+                                   .parent = parent,
+                                   .name = kit_str(names[i]),
+                                   .new_ino = kit_ino(k, STORE_DIR)};
+    }
+    assert_int_equal(kit_ops(k, ops, 100), 0);
+}
+
+static void a_chmod_too_large_for_events_ends_the_watches_whose_rights_it_changes(void **state)
+{
+    struct kit *k = *state;
+
+    assert_int_equal(put(k, "/d/f"), 0);
+    give(k, "d", BOB, STAFF, 0700);
+    assert_false(lists_anew(k, ALICE, "/d/f", ""));
+    for (int batch = 0; batch < 100; batch++)
+        add_100_directories(k, attr_of(k, "d").ino, batch);
+    give(k, "d", BOB, STAFF, 0711);
+    assert_true(lists_anew(k, ALICE, "/d/f", ""));
+    assert_false(lists_anew(k, ALICE, "/e", ""));
+    assert_false(lists_anew(k, BOB, "/d/f", ""));
+    assert_false(lists_anew(k, 0, "/d/f", ""));
+    give(k, "d", BOB, STAFF, 0755);
+    assert_true(lists_anew(k, ALICE, "/a", "/z"));
+    give(k, "", 0, 0, 0700);
+    assert_true(lists_anew(k, BOB, "/d/f", ""));
+    give(k, "d", BOB, STAFF, 0700);
+    assert_false(lists_anew(k, ALICE, "/d/f", ""));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -788,6 +853,7 @@ int main(void)
         KEYS_TEST_AT_5(a_command_shows_nothing_that_may_not_be_read),
         KEYS_TEST_AT_5(a_range_is_whole_or_denied),
         KEYS_TEST(no_answer_depends_on_a_hidden_name),
+        KEYS_TEST(a_chmod_too_large_for_events_ends_the_watches_whose_rights_it_changes),
         KEYS_TEST_AT_5(a_watcher_of_deletions_sees_no_secret_that_was_put_just_before),
         KEYS_TEST(a_watcher_of_deletions_sees_no_secret_that_was_put_just_before),
         KEYS_TEST_AT_5(the_work_of_a_command_is_bounded),
