@@ -444,6 +444,35 @@ static void retain_by_time_finds_the_revision(void **state)
     assert_int_equal(store_compact_wanted(k->s, start + INT64_C(62000000000), NULL), 2 + 46);
 }
 
+static int64_t wanted_with(struct kit *k, const char *retain, int64_t time_ns)
+{
+    assert_int_equal(kit_set(k, "retain", retain), 0);
+    return store_compact_wanted(k->s, time_ns, NULL);
+}
+
+static void the_strictest_limit_counts_and_a_bookmark_doubles_each(void **state)
+{
+    struct kit *k = *state;
+    int64_t now_ns, by_bytes, by_time, wanted;
+
+    for (int i = 0; i < 60; i++) {
+        k->time_ns += 999000000;
+        put(k, "f", "0123456789012345678901234567890123456789012345678901234567890123456");
+    }
+    now_ns = k->time_ns;
+    by_bytes = wanted_with(k, "bytes:4000", now_ns);
+    by_time = wanted_with(k, "time:40s", now_ns);
+    assert_in_range(by_time, 3, by_bytes - 1);
+    assert_int_equal(wanted_with(k, "revisions:55,bytes:4000,time:40s", now_ns), by_bytes);
+    assert_int_equal(wanted_with(k, "revisions:55,time:40s", now_ns), by_time);
+    wanted = wanted_with(k, "revisions:16,bytes:4000", now_ns);
+    assert_int_equal(wanted, kit_glance(k).rev - 16);
+    assert_int_equal(bookmark(k, "slow", STORE_BOOKMARK_MAKE, 0), 0);
+    assert_int_equal(bookmark(k, "slow", STORE_BOOKMARK_SET, 2), 0);
+    assert_int_equal(wanted_with(k, "bytes:2000", now_ns), by_bytes);
+    assert_int_equal(wanted_with(k, "time:20s", now_ns), by_time);
+}
+
 /* A disk fills up, whatever `retain` says: half of what there is of old versions goes, and what comes next takes its place in the file. */
 static void half_of_the_history_makes_room(void **state)
 {
@@ -570,6 +599,7 @@ int main(void)
         KIT_TEST(retain_by_revisions_has_slack),
         KIT_TEST(retain_by_bytes_finds_the_revision),
         KIT_TEST(retain_by_time_finds_the_revision),
+        KIT_TEST(the_strictest_limit_counts_and_a_bookmark_doubles_each),
         KIT_TEST(half_of_the_history_makes_room),
         KIT_TEST(replaying_the_same_entries_gives_the_same_hash),
         KIT_TEST(compacted_revisions_are_stale_and_future_ones_out_of_range),
