@@ -115,6 +115,24 @@ shown_in_history() {
     fails_with 'Permission denied' as_nobody "ls $Q/history/${T##*/}/e"
 }
 
+@test "attributes in history/ are closed with the file, and an old link with what replaces it" {
+    local file link r
+    put f old
+    setfattr -n user.note -v pw f
+    put f new
+    file=$(past "f/$(rev)")
+    ln -s pw link
+    r=$(rev)
+    as_nobody "getfattr -n user.note $file" >/dev/null
+    mv f moved
+    chmod 600 moved
+    fails_with 'Permission denied' as_nobody "getfattr -n user.note $file"
+    mv moved link
+    for link in "$(past "link/$r")" "$(then_at "$r" link)"; do
+        fails_with 'Permission denied' as_nobody "readlink -v $link"
+    done
+}
+
 @test "what one user has open leaves room for others" {
     needs_failpoints
     daemon_stop

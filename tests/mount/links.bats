@@ -90,3 +90,13 @@ sample() {
     rm "$S/late"
     holds g '2\n'
 }
+
+@test "a user's link cannot take the name of the directory of tokens" {
+    local mode as=(setpriv --reuid 1234 --regid 1234 --clear-groups)
+    mode=$(stat -c %a "$MNT")
+    chmod 777 "$MNT" .
+    install -o 1234 /dev/null f
+    "${as[@]}" ln f g
+    fails_with 'not permitted' "${as[@]}" ln f "$MNT/.quorum-parts"
+    chmod "$mode" "$MNT"
+}

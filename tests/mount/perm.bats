@@ -112,6 +112,39 @@ by() { # by UID[:GROUP,...] TEXT
     same "mode after chown" "$(stat -c %a f)" 755
 }
 
+@test "so it does in a transaction" {
+    local txn=$MNT/.quorum/txn/suid
+    needs_quorumfs
+    echo old | tee appended cut >emptied
+    chown $ANNA:$ANNA ./*
+    chmod 6777 ./*
+    by $BERT "mkdir $txn && cd $txn/tree/${T##*/} && echo new >>appended && truncate -s 1 cut && : >emptied && echo >$txn/commit"
+    rmdir "$txn"
+    same modes "$(stat -c %a appended cut emptied | xargs)" '777 777 777'
+}
+
+@test "the last of many groups counts for old revisions too" {
+    local old
+    needs_quorumfs
+    install -m 640 -g 7100 <(echo v) f
+    old=$MNT/.quorum/at/$(rev)/${T##*/}/f
+    same content "$(by "$BERT:$(seq -s, 7000 7100)" "cat $old")" v
+}
+
+@test "a user who may write to the root cannot take the name of the directory of tokens" {
+    local txn=$MNT/.quorum/txn/name mode how
+    needs_quorumfs
+    mode=$(stat -c %a "$MNT")
+    chmod 777 "$MNT"
+    by $ANNA "mkdir $txn"
+    for how in mkdir touch 'ln -s f'; do
+        fails_with 'not permitted' by $ANNA "$how $MNT/.quorum-parts"
+    done
+    fails_with 'not permitted' by $ANNA "mkdir $txn/tree/.quorum-parts"
+    rmdir "$txn"
+    chmod "$mode" "$MNT"
+}
+
 @test "suid falls by who writes, also in a new file, and a stranger's chmod does not keep it" {
     chmod 777 .
     run python3 -I -S - <<END

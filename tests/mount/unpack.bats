@@ -68,6 +68,49 @@ refuses() { # refuses REASON COMMAND...
     same status "$(cat "$X/status")" "failed tree.tar: \"$t/open/copy\": permission denied"
 }
 
+status_for_user() { # status_for_user NAME...: user 1234 unpacks these names of $IN, and commits
+    local as=(setpriv --reuid 1234 --regid 1234 --clear-groups)
+    "${as[@]}" mkdir "$X"
+    if pack --no-recursion "${@/#/$t/}" | "${as[@]}" dd of="$X/tree.tar" bs=64K status=none 2>/dev/null; then
+        "${as[@]}" tee "$X/commit" <<<'' >/dev/null
+    fi
+    sed "s,$t/,,; s/^committed.*/committed/" "$X/status"
+    rmdir "$X"
+}
+
+@test "a user's archive makes no program that runs as another user or group" {
+    chgrp 77 .
+    chmod 2777 .
+    echo old | tee written >emptied
+    chown 1235 written emptied
+    chmod 6777 written emptied
+    echo new | tee "$IN/written" >"$IN/made"
+    touch "$IN/emptied"
+    chmod 2755 "$IN"/*
+    same status "$(status_for_user written emptied made)" committed
+    same rights "$(stat -c '%a %u:%g' written emptied made | xargs)" '777 1235:77 777 1235:77 755 1234:77'
+}
+
+@test "a user's archive is stopped by closed directories, and by another user's names in a sticky one" {
+    chmod 1777 .
+    mkdir -m 700 shut
+    mkdir -m 755 listed
+    mkdir -m 777 open shut/open
+    install -m 644 -o 1235 /dev/null f
+    ln -s open link
+    mkdir -p "$IN"/{link,listed,shut/open}
+    echo new | tee "$IN"/{link,listed,shut/open}/f >"$IN/f"
+    for owner in 0 1234; do
+        chown -h $owner link
+        same "with a link of $owner" "$(status_for_user link/f)" committed
+    done
+    chown -h 1235 link
+    for name in {link,listed,shut/open}/f; do
+        same status "$(status_for_user "$name")" "failed tree.tar: \"$name\": permission denied"
+    done
+    same status "$(status_for_user f)" 'failed tree.tar: "f": operation not permitted'
+}
+
 @test "what is of another kind makes way, as for tar x" {
     local place
     mkdir "$S/disk" "$IN"/{was-file,was-link}
