@@ -8,10 +8,11 @@
 `tests/run.sh long` calls it, with the directory of the builds. It goes on after a failure.
 BUILDS/hunt/ keeps the output of each test that failed, and a journal of all runs. The test that
 has passed least often on this commit comes next, so short hunts continue each other. A test with
-the label `timed` runs with nothing beside it. The exit status is 1 if a test failed, or none passed.
+the label `timed` runs with nothing beside it. The exit status is 1 if a test failed, or if none
+has passed on this commit.
 
-A new seed could hide a rare fault. So `once` repeats a test that has failed on this commit with the
-same seed, and each report names all failures on this commit.
+A new seed could hide a rare fault. So `once` also repeats each seed that has failed on this commit,
+until that seed has passed, and each report names all failures on this commit.
 """
 
 import collections
@@ -170,10 +171,10 @@ class Hunt:
         self.journal.touch()
         self.passes: collections.Counter[Test] = collections.Counter()  # on this commit
         self.earlier: collections.Counter[Test] = collections.Counter()  # passes on any commit
-        self.failed_seeds: dict[Test, int] = {}  # of earlier hunts on this commit
+        self.failed_seeds: dict[Test, set[int]] = collections.defaultdict(set)  # not passed since
         self.earlier_failures: list[str] = []
         self.read_journal()
-        self.next_seeds: dict[Test, int] = {}  # other tests get new ones
+        self.next_seeds: dict[Test, list[int]] = {}  # other tests get new ones
         self.turns = self.passes.copy()  # and the runs that this hunt has begun
         self.spent: dict[str, float] = collections.defaultdict(float)  # seconds, by group
         self.runs = 0
@@ -181,22 +182,32 @@ class Hunt:
 
     def read_journal(self) -> None:
         by_name = {(test.preset, test.name): test for test in self.tests}
-        for line in self.journal.read_text().splitlines():
+        text = self.journal.read_text()
+        if text and not text.endswith("\n"):  # a crash of the machine has cut it off
+            with self.journal.open("a") as journal:
+                print(file=journal)
+        for line in text.splitlines():
             fields = re.fullmatch(r"(\S+) (\S+) (\S+) seed=(\d+) \d+s (\w+)", line)
-            if not fields:  # a crash of the machine has cut it off
+            if not fields:
                 continue
             version, preset, name, seed, verdict = fields.groups()
             test = by_name.get((preset, name))
             if test and verdict == "passed":
                 self.earlier[test] += 1
             if test and version == self.version:
-                self.count(test, verdict)
+                self.count(test, int(seed), verdict)
                 if verdict == "FAILED":
-                    self.failed_seeds[test] = int(seed)
                     self.earlier_failures.append(f"{preset} {name} seed={seed}")
 
-    def count(self, test: Test, verdict: str) -> None:
+    def count(self, test: Test, seed: int, verdict: str) -> None:
         self.passes[test] = self.passes[test] + 1 if verdict == "passed" else 0
+        if verdict == "FAILED":
+            self.failed_seeds[test].add(seed)
+        elif verdict == "passed":
+            self.failed_seeds[test].discard(seed)
+
+    def has_passed(self, test: Test) -> bool:
+        return self.passes[test] > 0 and not self.failed_seeds[test]
 
     def take_next(self, tests: list[Test], running: Collection[Test], jobs: int) -> Test:
         busy = collections.Counter(test.group() for test in running)
@@ -219,7 +230,7 @@ class Hunt:
         with self.journal.open("a") as journal:
             print(self.version, line, file=journal)
         self.runs += 1
-        self.count(run.test, run.verdict)
+        self.count(run.test, run.seed, run.verdict)
         self.spent[run.test.group()] += run.seconds
         if run.verdict == "FAILED":
             log = (
@@ -238,7 +249,8 @@ class Hunt:
         with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
             while True:
                 while len(running) < jobs and (test := choose(running.values())):
-                    seed = self.next_seeds.get(test) or random.randrange(1, 10**9)
+                    seeds = self.next_seeds.get(test)
+                    seed = seeds.pop() if seeds else random.randrange(1, 10**9)
                     running[pool.submit(run_test, self.builds, test, seed)] = test
                 if not running:
                     return
@@ -264,16 +276,20 @@ class Hunt:
         return not self.failures and any(self.passes.values())
 
     def once(self) -> bool:
-        self.next_seeds = self.failed_seeds
+        runs = []
+        for test in self.tests:
+            self.next_seeds[test] = sorted(self.failed_seeds[test])
+            if not self.has_passed(test):
+                runs += [test] * max(1, len(self.next_seeds[test]))
         for is_timed, jobs in (False, self.jobs), (True, 1):
-            left = (t for t in self.tests if t.is_timed == is_timed and not self.passes[t])
+            left = (test for test in runs if test.is_timed == is_timed)
             self.run_all(lambda running: next(left, None), jobs)
-        return all(self.passes[test] for test in self.tests)
+        return all(self.has_passed(test) for test in self.tests)
 
     def report(self) -> None:
         print(f"== {self.runs} runs, {len(self.failures)} failed")
         for group in sorted({test.group() for test in self.tests}):
-            passed = [self.passes[test] > 0 for test in self.tests if test.group() == group]
+            passed = [self.has_passed(test) for test in self.tests if test.group() == group]
             print(f"== {group}: {sum(passed)} of {len(passed)} tests have passed on {self.version}")
         for failure in self.earlier_failures:
             print(f"== failed earlier on this commit: {failure}")

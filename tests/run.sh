@@ -156,16 +156,18 @@ count_tests() { cat "$@" | grep -ac '^[0-9/]* Test: ' || true; } # count_tests L
 
 # report [FILE of expected skips]: it is for a reader who gets only the end of a long output.
 report() {
+    local skipped
     [ "$(count_tests "${logs[@]}")" != 0 ] || die "no test of this tier matches \"${TESTS:-}\""
     cat "${logs[@]}" | tests/lib/skips.sh "$@" || failed=yes
     if [ -n "$failed" ]; then
         echo "== failed"
         grep -ahE -A7 '^not ok |^\[  ERROR   \]' "${logs[@]}" |
             grep -av '^ok ' | cut -c 1-300 | head -60 || true
-        sed -sn '/^No tests were found/p; /^The following tests FAILED/,$p' "${summaries[@]}"
+        sed -sn '/^No tests were found/p; /^The following tests FAILED/,$ { / - /p }' "${summaries[@]}"
         exit 1
     fi
-    echo "== passed in $SECONDS s${TESTS:+, but only the tests that match \"$TESTS\"}"
+    skipped=$(cat "${summaries[@]}" | grep -acF '***Skipped') || skipped=
+    echo "== passed in $SECONDS s${TESTS:+, only those that match \"$TESTS\"}${skipped:+; tests skipped: $skipped}"
 }
 
 basic() {
@@ -231,6 +233,7 @@ coverage() {
 
 [[ $jobs =~ ^[1-9][0-9]*$ ]] || die "JOBS is \"$jobs\", but has to be a number from 1"
 [ -n "${TMPDIR:-}" ] || unset TMPDIR
+[ -d "${TMPDIR:-/tmp}" ] || die "TMPDIR is \"${TMPDIR:-/tmp}\", which is no directory"
 cd "$root"
 case "$#:$*" in
 0:) basic ;;

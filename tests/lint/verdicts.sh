@@ -49,8 +49,10 @@ ends() { # ends STATUS PATTERN ARGUMENT of run.sh...: one of the last lines matc
 }
 
 QFS_CUTS=0 QFS_MIRROR=kept STEP='[ "$QFS_CUTS$QFS_MIRROR" = kept ]' ends 0 'passed in [0-9]+ s$'
-TESTS=unit STEP=true ends 0 'only the tests that match "unit"' ci
+TESTS=unit STEP=true ends 0 'only those that match "unit"' ci
 TESTS=slow STEP=true ends 1 'no test of this tier'
+STEP='exit 77' ends 0 'passed .*; tests skipped: 1$'
+TMPDIR=$tmp/none ends 1 'no directory'
 JOBS=0 ends 1 'JOBS is "0"'
 
 # The second part of CI hides neither a crash nor a skip of the first.
@@ -58,10 +60,13 @@ STEP='[ $0 = slow/a ] || kill -KILL $$' ends 1 '[0-9] - unit/a' ci
 STEP='if [ $0 = unit/a ]; then echo "ok 1 a # skip odd"; else ctest --test-dir ../asan -N; fi' \
     ends 1 '^unit/a: odd' ci
 
+# A failure counts behind a line that is cut off, and in spite of a later pass with another seed.
+mkdir build/hunt
+printf 'cut off' >build/hunt/journal
 TESTS=crash STEP='echo $QFS_SEED >seed; false' ends 1 'crash/a .* FAILED' long once
+sed -i '$ { p; s/seed=.*/seed=0 0s passed/ }' build/hunt/journal
 TESTS=crash STEP='[ $QFS_SEED != $(cat seed) ]' ends 1 'crash/a .* FAILED' long once
 TESTS=crash STEP=true ends 0 'failed earlier on this commit: dev crash/a' long once
-echo 'cut off' >>build/hunt/journal
 TESTS=power STEP='echo "ok 1 a # skip no disks"' ends 0 'skipped: no disks' long once
 TESTS=tokens STEP='exit 77' ends 1 '0 of 1 tests have passed' long once
 

@@ -147,8 +147,10 @@ static void a_number_that_is_used_again_is_another_process(void **state)
         before = child_start("before");
         assert_comm(before.pid, "before");
         child_end(before);
-        if (!next_pid(before.pid))
+        if (!next_pid(before.pid)) {
+            puts("1..0 # skip only root can choose the next pid");
             skip();
+        }
         after = child_start("after");
         same = after.pid == before.pid;
         if (same)
