@@ -26,6 +26,12 @@ target_link_libraries(unit_fs_feed_stream PRIVATE store_kit)
 foreach(function replica_reader replica_glance pending_post)
     target_link_options(unit_fs_feed_stream PRIVATE LINKER:--wrap=${function})
 endforeach()
+qfs_fs_unit(fence)
+foreach(function fuse_req_ctx fuse_req_userdata inode_find kept_is_fenced kept_take_name walk_fenced
+        proc_exists proc_see replica_reached replica_glance replay_has_told
+        pending_wait pending_is_awaited pending_finish)
+    target_link_options(unit_fs_fence PRIVATE LINKER:--wrap=${function})
+endforeach()
 qfs_fs_unit(flock_held)
 target_link_options(unit_fs_flock_held PRIVATE
     LINKER:--wrap=noted_file,--wrap=locks_share,--wrap=locks_forget)

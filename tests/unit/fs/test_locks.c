@@ -14,7 +14,7 @@
 
 /* ---- Fixture ------------------------------------------------------------------------------------------------------------------- */
 
-enum { OWN = 7, COMMANDS_MAX = 32 };
+enum { OWN = 7, COMMANDS_MAX = 320 };
 
 static struct command { /* what was submitted, in order */
     struct store_op op;
@@ -26,6 +26,7 @@ static int writable;     /* what replica says */
 static bool holds;
 static bool refuse;      /* pending_submit_patiently fails at once */
 static struct store_lock listed[COMMANDS_MAX]; /* what the store has, by request; 0: nothing */
+static int64_t last_listed; /* id of the row at which a listing was stopped; 0: at its end */
 static int64_t now_ns;
 static struct fs fs;
 static struct fs_options opt;
@@ -85,10 +86,12 @@ int __wrap_store_locks_of(struct store_reader *r, uint64_t session, const struct
 {
     (void)r;
     assert_int_equal(session, OWN);
-    assert_null(after);
-    for (size_t i = 0; i < COMMANDS_MAX; i++)
-        if (listed[i].request)
-            cb(data, &listed[i]);
+    assert_int_equal(after != NULL, last_listed != 0);
+    assert_true(!after || (after->id == last_listed && after->owner == listed[last_listed].owner));
+    while (++last_listed < COMMANDS_MAX)
+        if (listed[last_listed].request && !cb(data, &listed[last_listed]))
+            return 0;
+    last_listed = 0;
     return 0;
 }
 
@@ -147,6 +150,7 @@ static int setup(void **state)
     clock_set(&clock);
     now_ns = 1;
     n_commands = 0;
+    last_listed = 0;
     memset(listed, 0, sizeof listed);
     writable = 0;
     holds = true;
@@ -184,6 +188,7 @@ static struct lock *ask(enum store_lock_class class, bool wait)
 static void store_has(uint64_t request, int64_t token)
 {
     listed[request] = (struct store_lock){.class = STORE_LOCK_WHOLE, .ino = 42, .owner = 3, .request = request, .token = token, .last = 9};
+    listed[request].id = (int64_t)request;
 }
 
 /* A result that was kept: the store may be anywhere by now. */
@@ -863,6 +868,58 @@ static void test_nothing_is_repaired_during_a_lapse_or_an_unlock(void **state)
     assert_int_equal(locks_repairs(&fs), 0);
 }
 
+static void test_many_locks_are_compared_to_the_last_one(void **state)
+{
+    enum { MANY = 300 }; /* more than two steps */
+
+    (void)state;
+    for (size_t i = 0; i < MANY; i++) {
+        ask_again(STORE_LOCK_WHOLE);
+        answer(i, 0, 100);
+    }
+    store_has(MANY + 1, 100);
+    install();
+    pass(5);
+    pass(5);
+    expect_command(MANY, STORE_OP_UNLOCK, MANY + 1);
+    answer(MANY, 0, 0);
+    assert_int_equal(told.n_lost, 0);
+    listed[MANY].request = 0;
+    install();
+    pass(5);
+    pass(5);
+    assert_int_equal(told.n_lost, MANY);
+}
+
+static void test_a_range_that_its_owner_has_replaced_is_not_lost(void **state)
+{
+    (void)state;
+    ask(STORE_LOCK_RANGE, true);
+    answer(0, 0, 100);
+    ask_again(STORE_LOCK_RANGE);
+    listed[1].request = 0;
+    install();
+    assert_int_equal(told.n_lost, 0);
+    answer(1, QE_QUEUED, 0); /* so it has replaced nothing */
+    install();
+    assert_int_equal(told.n_lost, 1);
+}
+
+static void test_a_range_goes_back_with_its_last_part(void **state)
+{
+    struct lock *l = ask(STORE_LOCK_RANGE, true);
+
+    (void)state;
+    answer(0, 0, 100);
+    locks_share(l);
+    locks_share(l);
+    locks_drop(&fs, l, NULL, NULL);
+    locks_forget(l);
+    assert_int_equal(n_commands, 1);
+    locks_drop(&fs, l, NULL, NULL);
+    expect_unlock(1, 1, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -904,6 +961,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_grant_waits_for_all_unlocks_of_its_owner, setup, teardown),
         cmocka_unit_test_setup_teardown(test_who_leaves_before_its_command_sends_none, setup, teardown),
         cmocka_unit_test_setup_teardown(test_nothing_is_repaired_during_a_lapse_or_an_unlock, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_many_locks_are_compared_to_the_last_one, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_range_that_its_owner_has_replaced_is_not_lost, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_range_goes_back_with_its_last_part, setup, teardown),
     };
 
     return cmocka_run_group_tests_name("locks", tests, NULL, NULL);

@@ -315,6 +315,93 @@ static void a_rename_is_not_told_when_local_changes_have_taken_both_names(void *
     buf_fini(&frame.names);
 }
 
+static void names_are_not_told_while_their_change_is_anywhere_on_its_way(void **state)
+{
+    struct fixture *f = *state;
+    const uint64_t other = known_dir(f, "other");
+    int64_t rev;
+
+    f->r->crew.gone = false;
+    replay_queue_hold(&f->r->queue, ROOT);
+    rev = take_in(f, OTHER_MEMBER, kit_chmod(f->kit, other, 0700));
+    assert_true(replay_has_told(&f->fs, ROOT, rev + 1));
+    assert_int_equal(kit_mkdir(f->kit, ROOT, "d"), 0);
+    rev = changed_by(f, OTHER_MEMBER);
+    assert_false(replay_has_told(&f->fs, ROOT, rev + 1));
+    replay_drain(&f->fs);
+    assert_false(replay_has_told(&f->fs, ROOT, rev + 1));
+    assert_true(replay_has_told(&f->fs, ROOT, rev));
+    assert_true(replay_has_told(&f->fs, other, rev + 1));
+    f->r->behind = true;
+    assert_false(replay_has_told(&f->fs, other, rev + 1));
+    f->r->behind = false;
+    f->r->crew.gone = true;
+    assert_false(replay_has_told(&f->fs, other, rev + 1));
+}
+
+static void a_rename_is_told_if_any_of_its_four_nodes_is_known(void **state)
+{
+    struct fixture *f = *state;
+    const uint64_t known = known_dir(f, "d");
+
+    for (size_t i = 0; i <= 4; i++) {
+        struct replay_item item = {.kind = REPLAY_RENAME};
+        uint64_t *const nodes[] = {&item.parent, &item.old_parent, &item.ino, &item.other};
+
+        for (size_t n = 0; n < 4; n++)
+            *nodes[n] = n == i ? known : kit_ino(f->kit, STORE_DIR);
+        replay__add(f->r, &item, "b", 1, "a", 1);
+        assert_int_equal(f->r->stats.skipped, i == 4);
+    }
+}
+
+static void half_a_rename_leaves_both_directories_untold(void **state)
+{
+    struct fixture *f = *state;
+    const struct replay_item item = {.kind = REPLAY_RENAME, .parent = ROOT, .old_parent = known_dir(f, "from"),
+                                     .ino = kit_ino(f->kit, STORE_DIR)};
+
+    for (int is_half = 0; is_half < 2; is_half++) {
+        struct replay_frame frame = {.kind = is_half ? REPLAY_MKDIR : REPLAY_RENAME};
+
+        replay__add(f->r, &item, "b", 1, "a", 1);
+        frame.item = replay_queue_take(&f->r->queue);
+        replay__reported(f->r, &frame, 0);
+        assert_int_equal(inode_find(&f->fs, item.parent)->untold, is_half);
+        assert_int_equal(inode_find(&f->fs, item.old_parent)->untold, is_half);
+    }
+}
+
+static void a_new_content_supersedes_only_a_content_behind_another(void **state)
+{
+    static const struct {
+        enum replay_kind kind;
+        size_t n_queued;
+    } steps[] = {{REPLAY_CONTENT, 1}, {REPLAY_CONTENT, 2}, {REPLAY_CONTENT, 2}, {REPLAY_ATTRIB, 3},
+                 {REPLAY_CONTENT, 4}, {REPLAY_CONTENT, 5}, {REPLAY_CONTENT, 5}};
+    struct fixture *f = *state;
+    struct replay_item item = {.parent = ROOT, .ino = kit_ino(f->kit, STORE_FILE)};
+
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        item.kind = steps[i].kind;
+        replay__add(f->r, &item, "f", 1, "", 0);
+        assert_int_equal(f->r->queue.n, steps[i].n_queued);
+    }
+}
+
+static void a_local_removal_overtakes_what_is_still_to_be_read_again(void **state)
+{
+    struct fixture *f = *state;
+    int64_t rev;
+
+    f->r->behind = f->r->held = true;
+    rev = take_in(f, OTHER_MEMBER, kit_mkdir(f->kit, ROOT, "d"));
+    take_in(f, KIT_MEMBER, kit_rmdir(f->kit, ROOT, "d"));
+    replay_tick(&f->fs, -1);
+    assert_true(replay__overtaken(f->r, ROOT, "d", rev));
+    assert_true(f->r->taken < rev);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -329,6 +416,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(changes_that_resemble_a_replacement_or_an_exchange_stay_apart, setup, teardown),
         cmocka_unit_test_setup_teardown(a_workers_error_decides_how_often_a_change_is_tried, setup, teardown),
         cmocka_unit_test_setup_teardown(a_rename_is_not_told_when_local_changes_have_taken_both_names, setup, teardown),
+        cmocka_unit_test_setup_teardown(names_are_not_told_while_their_change_is_anywhere_on_its_way, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_rename_is_told_if_any_of_its_four_nodes_is_known, setup, teardown),
+        cmocka_unit_test_setup_teardown(half_a_rename_leaves_both_directories_untold, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_new_content_supersedes_only_a_content_behind_another, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_local_removal_overtakes_what_is_still_to_be_read_again, setup, teardown),
     };
 
     return cmocka_run_group_tests_name("replay_intake", tests, NULL, NULL);

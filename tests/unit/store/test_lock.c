@@ -986,6 +986,34 @@ static void a_wait_or_another_lock_does_not_allow_a_commit(void **state)
 #define LOCK_TEST(f) cmocka_unit_test_setup_teardown(f, setup, kit_teardown)
 #define LOCK_TEST_AT_1(f) cmocka_unit_test_setup_teardown(f, setup_at_1, kit_teardown)
 
+static bool take_first(void *data, const struct store_lock *l)
+{
+    *(struct store_lock *)data = *l;
+    return false;
+}
+
+static void the_locks_of_a_session_are_listed_in_parts_each_once(void **state)
+{
+    static const uint64_t owners[] = {5, UINT64_MAX, 5, 2, UINT64_C(1) << 63};
+    static const uint64_t requests[] = {5, 2, 4, 1, 3, 0}; /* by owner with a sign, then by age */
+    struct kit *k = *state;
+    struct store_lock after = {0};
+
+    for (int person = 0; person < 2; person++) {
+        use(k, person);
+        for (size_t i = 0; i < sizeof owners / sizeof *owners; i++)
+            assert_int_equal(range_on(k, INO + 4 * i, owners[i], i + 1, 0, 9, SH), 0);
+    }
+    for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
+        struct store_lock next = {.session = k->session};
+
+        assert_int_equal(store_locks_of(k->r, k->session, i ? &after : NULL, take_first, &next), 0);
+        assert_int_equal(next.session, k->session);
+        assert_int_equal(next.request, requests[i]);
+        after = next;
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1026,6 +1054,7 @@ int main(void)
         LOCK_TEST(a_name_and_a_value_may_reach_their_limits),
         LOCK_TEST(a_lock_with_many_holders_is_not_taken_for_a_similar_one),
         LOCK_TEST(a_wait_or_another_lock_does_not_allow_a_commit),
+        LOCK_TEST(the_locks_of_a_session_are_listed_in_parts_each_once),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -114,6 +114,7 @@ static void at_most_4096_results_are_kept(void **state)
     kit_reopen(k);
     assert_int_equal(send(k, k->session, first + 250 * 17 - 4096, 0, &op), QE_NOENT);
     assert_int_equal(send(k, k->session, first + 250 * 17 - 4097, 0, &op), QE_STALE);
+    assert_int_equal(k->res.late, STORE_FORGOTTEN);
 }
 
 static void a_session_is_named_by_the_index_of_its_entry(void **state)
@@ -322,6 +323,25 @@ static void an_ended_session_applies_nothing(void **state)
     kit_start(k);
 }
 
+/* A command that was left out may be sent anew. A forgotten one would then take effect twice. */
+static void a_forgotten_command_is_not_taken_for_one_that_was_left_out(void **state)
+{
+    struct kit *k = *state;
+    const struct store_op a = mkdir_op(k, "a"), b = mkdir_op(k, "b");
+    const uint64_t session = k->session, seq = k->seq;
+    struct store_result r;
+
+    assert_int_equal(send(k, session, seq + 1, 0, &a), 0);
+    assert_int_equal(send(k, session, seq + 3, seq + 1, &b), 0);
+    kit_reopen(k);
+    assert_true(store_recall(k->s, session, seq + 1, &r) && r.late == STORE_FORGOTTEN);
+    assert_true(store_recall(k->s, session, seq + 2, &r) && r.late == STORE_LEFT_OUT);
+    assert_true(store_recall(k->s, session, seq + 3, &r) && r.kept && !r.late);
+    assert_false(store_recall(k->s, session, seq + 4, &r));
+    kit_start(k);
+    assert_true(store_recall(k->s, session, seq + 3, &r) && r.late == STORE_FORGOTTEN);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -343,6 +363,7 @@ int main(void)
         KIT_TEST(an_unknown_session_applies_nothing),
         KIT_TEST(a_session_ends_whole_after_its_highest_number),
         KIT_TEST(an_ended_session_applies_nothing),
+        KIT_TEST(a_forgotten_command_is_not_taken_for_one_that_was_left_out),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
