@@ -73,11 +73,13 @@ lost_named_lock() {
 
 # The first test of the file: in the everyday run only this one has a session-ttl that can run out.
 @test "a member that slept longer than session-ttl has lost its locks, and knows it when it wakes up" {
-    local f near named
+    local f near named fd
     away_and_near
     named=$QFS_ROOT/m$f/.quorum/locks/$T
     A open 4 "$named" +
+    A open 6 "$named" +
     A flock 3 x
+    for fd in 3 4 6; do A epoll $fd 10$fd; done
     A pwrite 3 0 unfinished
     begins C "$f" flockw 3 x
     begins B "$near" flockw 3 x
@@ -87,6 +89,8 @@ lost_named_lock() {
     B fsync 3
     member_resume "$f"
     lost_lock A
+    for fd in 3 4 6; do A epollw 10$fd; done
+    A close 6
     A fails ESTALE close 3
     actor_waits C # was queued anew
     same content "$(cat "$M2/$T")" fresh

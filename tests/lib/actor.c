@@ -14,6 +14,7 @@
  *   lock FD r|w|u [START LEN] | flock FD s|x|u (both without waiting); lockw, flockw: with
  *   getlk FD r|w [START LEN]                   `u`, or what is in the way: r|w START LEN PID
  *   poll FD                                    `err` or `ready`
+ *   epoll FD NEWFD | epollw NEWFD              begins to watch for an error of FD; waits until it is woken for one
  *   mmap FD N p|s LEN | mread N OFF COUNT | mwrite N OFF TEXT | msync N | munmap N   (p private, s shared and writable)
  *   repeat N COMMAND... | while PATH COMMAND...   so often, or once and then as long as PATH exists; a failure ends it
  *   thread COMMAND...          another thread does it
@@ -32,6 +33,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -231,6 +233,15 @@ static int do_poll(const struct words *w)
     return 0;
 }
 
+static int do_epoll(const struct words *w)
+{
+    const int made = epoll_create1(0), fd = atoi(w->w[2]);
+
+    if (made < 0 || (made != fd && (dup2(made, fd) < 0 || close(made))))
+        return -1;
+    return epoll_ctl(fd, EPOLL_CTL_ADD, atoi(w->w[1]), &(struct epoll_event){.events = EPOLLERR});
+}
+
 static int do_mmap(const struct words *w)
 {
     struct mapping *m = &maps[atoi(w->w[2]) % MAPS_MAX];
@@ -393,6 +404,8 @@ static int execute(const struct words *w)
     if (!strcmp(c, "lock") || !strcmp(c, "lockw") || !strcmp(c, "getlk")) return do_lock(w);
     if (!strcmp(c, "flock") || !strcmp(c, "flockw")) return do_flock(w);
     if (!strcmp(c, "poll")) return do_poll(w);
+    if (!strcmp(c, "epoll")) return do_epoll(w);
+    if (!strcmp(c, "epollw")) return epoll_wait(atoi(w->w[1]), &(struct epoll_event){0}, 1, -1) < 0 ? -1 : 0;
     if (!strcmp(c, "mmap")) return do_mmap(w);
     if (!strcmp(c, "mread") || !strcmp(c, "mwrite") || !strcmp(c, "msync") || !strcmp(c, "munmap")) return do_map_op(w);
     if (!strcmp(c, "thread")) return do_thread(w);

@@ -636,6 +636,25 @@ P
     rmdir "$Q/txn/t2"
 }
 
+# bats test_tags=slow
+@test "more than a thousand leases, and files of one lease, are each listed once" {
+    local tree=$Q/txn/many/tree/$t
+    within 120 python3 - "$L" <<'P'
+import os, sys
+for i in range(1000, 2002):
+    os.mkdir('%s/%d' % (sys.argv[1], i))
+    with open('%s/%d/ttl' % (sys.argv[1], i), 'w') as f:
+        f.write('1h\n')
+P
+    same leases "$(ls "$L")" "$(seq 1000 2001)"
+    mkdir "$Q/txn/many"
+    touch "$tree"/{1000..2001}
+    setfattr -n user.quorum.lease -v 1000 "$tree"/{1000..2001}
+    echo >"$Q/txn/many/commit"
+    rmdir "$Q/txn/many"
+    same files "$(ls "$L/1000/keys/$t")" "$(seq 1000 2001)"
+}
+
 @test "status and metrics count leases" {
     mkdir "$L/a" "$L/b"
     exec 9>"$L/a/alive"

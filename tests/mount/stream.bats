@@ -260,6 +260,20 @@ assert os.WEXITSTATUS(ended(first)) == 1
 P
 }
 
+@test "a signal to one reader does not end the read of another" {
+    local name
+    for name in A B; do
+        actor_start $name
+        $name open 3 "$Q/watch/$t/.events" r
+        actor_begin $name read 3 100
+        waits "${ACTOR_PID[$name]}"
+    done
+    actor_signal A TERM
+    mkdir d
+    actor_end B
+    [[ $(said) == *mkdir* ]] || fail "$(said)"
+}
+
 @test "head -1 gets its line and no more" {
     echo 1 >f
     echo 1 >g
@@ -381,6 +395,18 @@ except OSError as e:
     assert e.errno == errno.EMFILE, e
 said = subprocess.run(sys.argv[2:], capture_output=True).stderr
 assert b'too many event streams' in said, said
+for fd in fds:
+    os.close(fd)
+os.seteuid(65534)
+fds = [os.open(sys.argv[1], os.O_RDONLY) for _ in range(1000)]
+try:
+    os.open(sys.argv[1], os.O_RDONLY)
+    sys.exit('an ordinary user could open one more')
+except OSError as e:
+    assert e.errno == errno.EMFILE, e
+os.seteuid(0)
+os.seteuid(65533)
+os.open(sys.argv[1], os.O_RDONLY) # each user has a limit of their own
 P
 }
 
@@ -478,6 +504,9 @@ P
     follow "$S/early" "$Q/watch/$t/.events"
     early=$FOLLOWER
     wait_until 5 has_open "$early"
+    actor_start A
+    A open 3 "$Q/watch/$t/b/.events" rn
+    A epoll 3 4
     echo 1 >a
     wait_until 5 test -s "$S/early" # the tail has been read
     touch "$QFS_ROOT/hold"
@@ -488,6 +517,8 @@ P
     wait_until 5 has_open "$late"
     rm "$QFS_ROOT/hold"
     wait_until 5 grep -q 'Stale file handle' "$S/early.err"
+    A epollw 4
+    A fails ESTALE read 3 100
     echo 1 >c
     wait_until 5 test -s "$S/late" || return 1
     same late "$(cut -f2- "$S/late")" "$(printf 'put\t%s/c' "$t")"
