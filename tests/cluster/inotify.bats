@@ -93,6 +93,7 @@ on_each() {
     on_each 'echo v > f; echo w > g' 'mv f h; mv h g; mv g d/; mv d/g .' f g
     on_each 'mkdir e; touch e/f' 'mv e g; mv g d/; echo v > d/g/f' e e/f
     on_each 'touch f; mkdir e' 'chmod 600 f; chmod 700 e; setfattr -n user.a -v b f' f e
+    on_each 'touch f' 'touch -d @1000 f' f
     on_each 'echo v > f; echo w > g' 'syscall exchange f g' f g
 }
 
