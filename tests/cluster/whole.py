@@ -17,8 +17,11 @@ while True:
 """
 
 
-def torn(data, size):
-    return len(data) != size or len(set(data)) > 1
+def torn(data: bytes, size: int, call: str) -> bool:
+    if len(data) == size and len(set(data)) <= 1:
+        return False
+    print(f"{call} told the size {size}, and the read got {len(data)} bytes of the letters {bytes(set(data))!r}")
+    return True
 
 
 def main():
@@ -44,9 +47,9 @@ def main():
             data = os.read(f, size)
             os.close(f)
             versions.add((data[:1], size))
-            faults += torn(data, size)
+            faults += torn(data, size, "fstat")
             size = os.stat(read).st_size
-            faults += torn(os.pread(kept, size, 0), size)
+            faults += torn(os.pread(kept, size, 0), size, "stat")
     finally:
         writer.kill()
         writer.wait()

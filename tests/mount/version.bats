@@ -165,6 +165,35 @@ assert sizes == {50}, sizes' "$rounds"
     same page "$(said)" 'the third page, which is long, too\n'
 }
 
+@test "a file that was replaced has its last size, although another program has a longer version open" {
+    put f 'the long version'
+    actor_start A
+    actor_start B
+    A open 3 f r
+    put f short
+    B open 3 f r
+    put new other
+    mv new f
+    B size 3
+    same size "$(said)" 5
+    B read 3 100
+    same content "$(said)" short
+}
+
+@test "after a lock has ended, a read gets the version whose size fstat has told" {
+    needs_quorumfs
+    put f short
+    actor_start A
+    A open 3 f r
+    A flock 3 s
+    A flock 3 u
+    A size 3
+    same size "$(said)" 5
+    put f 'the long version'
+    A read 3 5
+    same content "$(said)" short
+}
+
 @test "who goes back to the begin sees what is there now" {
     put f 'one\n'
     actor_start A

@@ -128,25 +128,55 @@ struct handle *asker_writer(struct inode *in, struct asker who)
 
 /* ---- Readers ---- */
 
-/* The asker means the open files that its thread has opened. If there are none, and it asks by a
- * descriptor, it means those of its process. By a path it may ask for a purpose of its own, while
- * other threads read the file. If nothing tells how it asks, the next read decides. */
-void asker_told(struct inode *in, struct asker who, struct store_attr *attr)
+static bool has_opened_reader(const struct inode *in, pid_t tid)
 {
-    bool own = false;
-
     for (const struct handle *h = in->handles; h; h = h->next)
-        own = own || (h->tid == who.tid && handle_is_clean_reader(h));
+        if (h->tid == tid && handle_is_clean_reader(h))
+            return true;
+    return false;
+}
+
+/* The first open file from `h` on that moves to the version which the asker is told, or NULL.
+ *
+ * The asker means the open files that its thread has opened (`own`). If there are none, and it asks
+ * by a descriptor, it means those of its process. By a path it may ask for a purpose of its own,
+ * while other threads read the file. */
+static struct handle *next_meant(struct handle *h, struct asker who, bool own)
+{
     if (!own && who.fd == PROC_BY_PATH)
-        return;
-    for (struct handle *h = in->handles; h; h = h->next) {
+        return NULL;
+    for (; h; h = h->next) {
         if (!handle_is_clean_reader(h) || h->cursor.in_middle)
             continue;
-        if (own ? h->tid != who.tid : !proc_is_in(who.tid, h->tgid))
-            continue;
-        if (!attr->nlink)
-            (void)cursor_show_last(h); /* or it goes on with what it has */
-        else if (own || !who.may_walk ? cursor_choose(h, attr) : cursor_offer(h, who.tid, attr))
+        if (own ? h->tid == who.tid : proc_is_in(who.tid, h->tgid))
+            break;
+    }
+    return h;
+}
+
+/* Another thread applies commits meanwhile. So the version is loaded only once, together with its
+ * attributes, and all open files get that one. */
+void asker_told(struct inode *in, struct asker who, struct store_attr *attr)
+{
+    const bool own = has_opened_reader(in, who.tid);
+    struct handle *h = next_meant(in->handles, who, own);
+    struct content *newest = NULL;
+
+    if (h && attr->nlink) {
+        const int err = content_load(h->fs, in, h->uid, &newest, attr);
+
+        if (err == QE_NOENT)
+            attr->nlink = 0;
+        else if (err)
             return; /* they go on with what they have */
     }
+    for (; h; h = next_meant(h->next, who, own)) {
+        if (!newest)
+            (void)cursor_show_last(h); /* or it goes on with what it has */
+        else if (own || !who.may_walk)
+            cursor_choose(h, newest);
+        else /* nothing tells how it asks, so the next read decides */
+            cursor_offer(h, who.tid, newest);
+    }
+    content_unref(newest);
 }

@@ -77,6 +77,7 @@ int content_load(struct fs *fs, struct inode *in, uid_t uid, struct content **ou
     struct content *c = in->content;
     int err = 0;
 
+    (void)FAILPOINT("fs.content.load");
     if (c) { /* is it still the current one? */
         err = store_getattr(fs->reader, STORE_HEAD, in->ino, attr);
         if (err)

@@ -313,24 +313,17 @@ bool cursor_is_behind(const struct handle *h, const struct store_attr *attr)
 
 /* ---- A stat chooses the version of the next read ---- */
 
-int cursor_choose(struct handle *h, struct store_attr *attr)
+void cursor_choose(struct handle *h, struct content *c)
 {
-    struct content *c;
-    int err = 0;
-
     assert(handle_is_clean_reader(h));
     content_unref(h->cursor.offer);
     h->cursor.offer = NULL;
-    if (!h->cursor.base || h->cursor.base->id != attr->content) {
-        err = content_load(h->fs, h->in, h->uid, &c, attr);
-        if (!err)
-            show(h, c, attr);
+    if (h->cursor.base_old || !h->cursor.base || h->cursor.base->id != c->id) {
+        c->refs++;
+        show(h, c, &(struct store_attr){.size = (int64_t)c->bytes.len});
     }
-    if (err)
-        return err;
     h->cursor.began = false;
     h->cursor.chosen_ns = clock_boottime_ns();
-    return 0;
 }
 
 void cursor_end_choice(struct handle *h, size_t size)
@@ -345,12 +338,22 @@ void cursor_end_choice(struct handle *h, size_t size)
     h->cursor.chosen_ns = 0;
 }
 
-int cursor_offer(struct handle *h, pid_t tid, struct store_attr *attr)
+void cursor_offer(struct handle *h, pid_t tid, struct content *c)
 {
+    c->refs++;
+    content_unref(h->cursor.offer);
+    h->cursor.offer = c;
+    h->cursor.offered_to = tid;
+}
+
+static int offer_newest(struct handle *h, pid_t tid)
+{
+    struct store_attr attr;
+
     content_unref(h->cursor.offer);
     h->cursor.offer = NULL;
     h->cursor.offered_to = tid;
-    return content_load(h->fs, h->in, h->uid, &h->cursor.offer, attr);
+    return content_load(h->fs, h->in, h->uid, &h->cursor.offer, &attr);
 }
 
 void cursor_take_offer(struct handle *h, pid_t tid, size_t size)
@@ -379,8 +382,7 @@ static int put_edits_on(struct content **c, const struct edits *e, uid_t uid)
 
 int cursor_offer_edits(struct handle *h, pid_t tid, const struct handle *writer)
 {
-    struct store_attr attr;
-    int err = cursor_offer(h, tid, &attr);
+    const int err = offer_newest(h, tid);
 
     return err ? err : put_edits_on(&h->cursor.offer, &writer->draft.edits, h->uid);
 }
@@ -399,7 +401,7 @@ void cursor_settled(struct handle *h)
                                               o->cursor.was_read && !o->cursor.peeks);
         if (o->in == h->in && o->cursor.offer && o->cursor.offer->id == CONTENT_EDITED &&
             o->fs->stage != FS_STOPPED)
-            (void)cursor_offer(o, o->cursor.offered_to, &attr); /* or it goes on with what it has */
+            (void)offer_newest(o, o->cursor.offered_to); /* or it goes on with what it has */
     }
 }
 

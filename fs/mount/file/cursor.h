@@ -61,15 +61,14 @@ bool cursor_is_behind(const struct handle *h, const struct store_attr *attr);
 
 /* ---- A stat chooses the version of the next read ---- */
 
-/* The next read of a clean reader is of the version `attr`. If there is a newer one by now, it is
- * of that one, and `attr` gets its attributes. */
-int cursor_choose(struct handle *h, struct store_attr *attr);
+/* The next read of a clean reader is of the version `c`. The caller keeps its reference. */
+void cursor_choose(struct handle *h, struct content *c);
 /* Has to be called before each read(2). The choice lasts only for a moment. Later, only a read of
  * just the size that stat returned still gets that version. */
 void cursor_end_choice(struct handle *h, size_t size);
 /* As cursor_choose, if the next read goes by that size: it is by the thread `tid`, or asks for just
  * so much. A read that asks for just the size of what is shown now declines the offer. */
-int cursor_offer(struct handle *h, pid_t tid, struct store_attr *attr);
+void cursor_offer(struct handle *h, pid_t tid, struct content *c);
 /* Offers the newest version with the edits of `writer`. */
 int cursor_offer_edits(struct handle *h, pid_t tid, const struct handle *writer);
 void cursor_take_offer(struct handle *h, pid_t tid, size_t size); /* before each read(2) */

@@ -30,16 +30,22 @@ void attr_of_making_dir(struct fs *fs, pid_t tid, struct store_attr *out)
 /* The attributes of a file that was deleted and is still open. */
 static int attr_of_deleted(const struct inode *in, struct store_attr *out)
 {
+    bool last_is_open = false;
+
     if (!in || !in->kept)
         return QE_NOENT;
     *out = *in->kept;
     out->nlink = 0;
     for (const struct handle *h = in->handles; h; h = h->next)
-        if (h->cursor.has_last) /* it knows better than `kept` */
-            out->size = 0;
-    for (const struct handle *h = in->handles; h; h = h->next)
-        if (h->size > out->size || draft_is_dirty(&h->draft))
+        last_is_open = last_is_open || h->cursor.has_last;
+    if (last_is_open) /* that open file knows better than `kept` */
+        out->size = 0;
+    for (const struct handle *h = in->handles; h; h = h->next) {
+        const bool may_be_older = last_is_open && !h->cursor.has_last && !draft_is_pending(&h->draft);
+
+        if (!may_be_older && (h->size > out->size || draft_is_dirty(&h->draft)))
             out->size = h->size;
+    }
     return 0;
 }
 
