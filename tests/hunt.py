@@ -29,6 +29,8 @@ import time
 from pathlib import Path
 from typing import Callable, Collection, NamedTuple
 
+ROOT = Path(__file__).resolve().parent.parent
+SOURCE_FOLDERS = ("fs", "replica", "store", "tests", "examples")
 FAULTS = "/test_(kill|flip|syscall)/"
 
 # Which tests each preset runs, as options of ctest.
@@ -100,6 +102,17 @@ def chosen_presets() -> list[str]:
     return presets
 
 
+def chosen_tests(tests: list[Test]) -> list[Test]:
+    try:
+        pattern = re.compile(os.environ.get("TESTS", ""))
+    except re.error as error:
+        raise SystemExit(f"TESTS is not a regular expression: {error}")
+    chosen = [test for test in tests if pattern.search(test.name)]
+    if not chosen:
+        raise SystemExit("no test matches TESTS")
+    return chosen
+
+
 def tests_of(builds: Path, preset: str) -> list[Test]:
     command = ["ctest", "--test-dir", str(builds / preset), "--show-only=json-v1", *PLAN[preset]]
     listing = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout)
@@ -122,11 +135,22 @@ def by_risk(tests: list[Test]) -> list[Test]:
     return chosen
 
 
+def git(*arguments: str) -> bytes:
+    done = subprocess.run(["git", "-C", str(ROOT), *arguments], stdout=subprocess.PIPE)
+    if done.returncode != 0:
+        raise SystemExit("the hunt needs a git clone, because it records what passed by commit")
+    return done.stdout
+
+
 def source_version() -> str:
-    """The commit, and a hash of the changes that are not committed."""
-    git = ["git", "-C", str(Path(__file__).parent)]
-    commit = subprocess.check_output([*git, "rev-parse", "--short=12", "HEAD"], text=True).strip()
-    changes = subprocess.check_output([*git, "diff", "HEAD"])
+    """The commit, and a hash of the changes and new sources that are not committed."""
+    commit = git("rev-parse", "--short=12", "HEAD").decode().strip()
+    changes = git("diff", "HEAD")
+    untracked = git("ls-files", "-z", "--others", "--exclude-standard", "--", *SOURCE_FOLDERS)
+    for name in untracked.split(b"\0"):
+        path = ROOT / os.fsdecode(name)
+        if path.is_file():
+            changes += name + hashlib.sha256(path.read_bytes()).digest()
     return f"{commit}+{hashlib.sha256(changes).hexdigest()[:8]}" if changes else commit
 
 
@@ -161,9 +185,7 @@ class Hunt:
     def __init__(self, builds: Path, jobs: int, tests: list[Test]) -> None:
         self.builds = builds
         self.jobs = jobs
-        self.tests = [test for test in tests if re.search(os.environ.get("TESTS", ""), test.name)]
-        if not self.tests:
-            raise SystemExit("no test matches TESTS")
+        self.tests = chosen_tests(tests)
         self.version = source_version()
         self.folder = builds / "hunt"
         self.folder.mkdir(exist_ok=True)

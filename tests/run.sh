@@ -158,7 +158,8 @@ count_tests() { cat "$@" | grep -ac '^[0-9/]* Test: ' || true; } # count_tests L
 report() {
     local skipped
     [ "$(count_tests "${logs[@]}")" != 0 ] || die "no test of this tier matches \"${TESTS:-}\""
-    cat "${logs[@]}" | tests/lib/skips.sh "$@" || failed=yes
+    sed -sn '/^The following tests did not run/,$p' "${summaries[@]}" | cat "${logs[@]}" - |
+        tests/lib/skips.sh "$@" || failed=yes
     if [ -n "$failed" ]; then
         echo "== failed"
         grep -ahE -A7 '^not ok |^\[  ERROR   \]' "${logs[@]}" |

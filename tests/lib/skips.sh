@@ -3,13 +3,16 @@
 #
 # ctest counts a file as passed if only some of its cases were skipped, so this reads their output.
 # A script that skips itself prints "1..0 # skip REASON", as in TAP, and exits with 77.
+# To find those that give no reason, append ctest's list of the tests that did not run to the input.
 # The exit status is 1 if a skip matches none of the regular expressions in the file EXPECTED.
 set -euo pipefail
 
 skips=$(LC_ALL=C awk '
+    function note(reason) { noted[test]; print test ": " (reason == "" ? "no reason is given" : reason) }
     /^[0-9]+\/[0-9]+ Test: / { test = $3 }
-    /^(ok [0-9]+ .*|1\.\.0) # skip/ { sub(/.* # skip ?/, ""); sub(/\r$/, ""); print test ": " $0 }
-    /^\[  SKIPPED \] [a-z_]/ { print test ": the case " $4 }' | sort -u)
+    /^(ok [0-9]+ .*|1\.\.0) # skip/ { sub(/.* # skip ?/, ""); sub(/\r$/, ""); note($0) }
+    /^\[  SKIPPED \] [a-z_]/ { note("the case " $4) }
+    /^\t *[0-9]+ - [^ ]+ \((Skipped|Disabled)\)/ && !($3 in noted) { test = $3; note("") }' | sort -u)
 [ -n "$skips" ] || exit 0
 
 echo "== skipped, wholly or in part"

@@ -59,6 +59,7 @@ JOBS=0 ends 1 'JOBS is "0"'
 STEP='[ $0 = slow/a ] || kill -KILL $$' ends 1 '[0-9] - unit/a' ci
 STEP='if [ $0 = unit/a ]; then echo "ok 1 a # skip odd"; else ctest --test-dir ../asan -N; fi' \
     ends 1 '^unit/a: odd' ci
+STEP='[ $0 = slow/a ] || exit 77' ends 1 '^unit/a: no reason is given' ci
 
 # A failure counts behind a line that is cut off, and in spite of a later pass with another seed.
 mkdir build/hunt
@@ -69,6 +70,14 @@ TESTS=crash STEP='[ $QFS_SEED != $(cat seed) ]' ends 1 'crash/a .* FAILED' long 
 TESTS=crash STEP=true ends 0 'failed earlier on this commit: dev crash/a' long once
 TESTS=power STEP='echo "ok 1 a # skip no disks"' ends 0 'skipped: no disks' long once
 TESTS=tokens STEP='exit 77' ends 1 '0 of 1 tests have passed' long once
+TESTS='(' ends 1 'TESTS is not a regular expression' long once
+
+# A pass counts until a source changes, even one that git does not know yet.
+TESTS=power STEP=false ends 0 '0 runs' long once
+echo new >tests/new.bats
+TESTS=power STEP=false ends 1 'power/cuts .* FAILED' long once
+rm -rf .git
+GIT_CEILING_DIRECTORIES=${tmp%/*} ends 1 'needs a git clone' long once
 
 sed -i '/^add_tests(slow/d' CMakeLists.txt
 STEP=true ends 1 'No tests were found' ci
