@@ -535,6 +535,22 @@ as() { setpriv --reuid="$1" --regid="$1" --clear-groups "${@:2}"; } # as UID COM
     absent "$L/f"
 }
 
+@test "a file that was found in local/ can be used after it has been replaced" {
+    local L=$Q/local/${T##*/}
+    put f old
+    setfattr -n user.color -v blue f
+    actor_start A
+    A open 3 "$L/f" P
+    put new other
+    mv new f
+    A size 3
+    same size "$(said)" 3
+    A get /proc/self/fd/3
+    same content "$(said)" old
+    same attributes "$(getfattr -d --absolute-names --only-values "/proc/${ACTOR_PID[A]}/fd/3")" blue
+    holds "$L/f" other
+}
+
 @test "-o show-control lists it" {
     local DIR=$S/data MNT=$QFS_ROOT/shown
     daemon_start -o show-control

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# A commit is applied while the daemon answers a stat. The size and the next read still belong
+# A commit is applied while the daemon answers a request. All parts of the answer still belong
 # together. A failpoint stops the FUSE loop, so the commit comes through etcd's API.
 
 load ../lib/harness
@@ -7,10 +7,14 @@ load ../lib/cluster
 load ../lib/api
 
 setup_file() {
+    local point points=
     root_file
     ETCD=127.0.0.1:$(api_port)
     export ETCD QUORUMFS_ETCD=http://$ETCD
-    QUORUMFS_FAILPOINTS=fs.content.load=hold:$QFS_ROOT/hold daemon_start
+    for point in fs.content.load fs.dir.listed fs.facts.writer; do
+        points+=${points:+,}$point=hold:$QFS_ROOT/hold.$point
+    done
+    QUORUMFS_FAILPOINTS=$points daemon_start
 }
 
 teardown_file() { unmount_file; }
@@ -26,20 +30,26 @@ setup() {
 }
 
 teardown() {
-    rm -f "$QFS_ROOT/hold"
+    rm -f "$QFS_ROOT"/hold.*
     leave_test
 }
 
-# size_during FD COMMAND...: A calls fstat, and the command runs before the daemon loads the content.
-size_during() {
-    local daemon
-    daemon=/proc/$(daemon_pid)
-    cd / # a program that starts must not wait for the mount
-    touch "$QFS_ROOT/hold"
+hold() { # hold FAILPOINT
+    HOLD=$QFS_ROOT/hold.$1
+    cd / || return 1 # a program that starts must not wait for the mount
+    touch "$HOLD"
+}
+
+meanwhile() { # meanwhile COMMAND...: runs it when the daemon stands at that failpoint
+    wait_until 10 grep -qs nanosleep "/proc/$(daemon_pid)"/{wchan,stack}
+    "$@"
+    rm "$HOLD"
+}
+
+size_during() { # size_during FD COMMAND...: A calls fstat
+    hold fs.content.load
     actor_begin A size "$1"
-    wait_until 10 grep -qs nanosleep "$daemon/wchan" "$daemon/stack"
-    "${@:2}"
-    rm "$QFS_ROOT/hold"
+    meanwhile "${@:2}"
     actor_end A
 }
 
@@ -64,4 +74,30 @@ size_during() {
     same size "$(said)" 2
     A pread 3 0 9
     same content "$(said)" 22
+}
+
+@test "user.quorum describes one version" {
+    local before asker
+    before=$(getfattr --only-values -n user.quorum f)
+    hold fs.facts.writer
+    python3 -c 'import os, sys; print(os.getxattr(sys.argv[1], "user.quorum").decode())' \
+        "$T/f" >"$S/facts" 3>&- &
+    asker=$!
+    meanwhile ctl del "$KEY"
+    wait "$asker"
+    same facts "$(<"$S/facts")" "$before"
+}
+
+@test "a listing has a file that the session is making, although its name is committed meanwhile" {
+    A open 4 g wc
+    A open 5 . rD
+    A list 5
+    local before=$SAID
+    A seek 5 0
+    hold fs.dir.listed
+    actor_begin A list 5
+    meanwhile ctl put "${KEY%/*}/g" other
+    actor_end A
+    same entries "$(said)" "$before"
+    A close 4
 }

@@ -3,7 +3,8 @@
  *
  * A node is the inode number in view FS_VIEW_LOCAL, so no table of nodes is needed. st_ino differs
  * from that of the live tree, so cp and diff do not take the two files for the same. An open file
- * shows its content as of open(2). An open directory lists one revision, page by page. */
+ * shows its content as of open(2). An open directory lists one revision, page by page.
+ * A node that was found can be used after its deletion, so a file that is replaced is never missed. */
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -12,6 +13,7 @@
 #include <sys/stat.h>
 
 #include "fs/mount/control/tree.h"
+#include "fs/mount/file/content.h"
 #include "fs/mount/host/opened.h"
 #include "fs/mount/host/view.h"
 #include "fs/mount/tree/tree.h"
@@ -65,18 +67,32 @@ static void local_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 static void local_getattr(fuse_req_t req, fuse_ino_t node)
 {
     struct fuse_entry_param e;
+    struct store_attr last;
     int err = local_stat(fs_of(req), fs_number_of(node), &e);
 
+    if (err == QE_NOENT && content_deleted_at(fs_of(req), fs_number_of(node), &last)) {
+        view_stat(&last, node, &e.attr);
+        err = 0;
+    }
     if (err)
         fuse_reply_err(req, fs_errno(err));
     else
         fuse_reply_attr(req, &e.attr, 0);
 }
 
+static int local_content(struct fs *fs, uint64_t ino, struct buf *out)
+{
+    struct store_attr last;
+    const int err = store_content(fs->reader, STORE_HEAD, ino, out, NULL);
+    const int64_t at = err == QE_NOENT ? content_deleted_at(fs, ino, &last) : 0;
+
+    return at ? store_content(fs->reader, at, ino, out, NULL) : err;
+}
+
 static void local_readlink(fuse_req_t req, fuse_ino_t node)
 {
     struct buf target = {0};
-    int err = store_content(fs_of(req)->reader, STORE_HEAD, fs_number_of(node), &target, NULL);
+    int err = local_content(fs_of(req), fs_number_of(node), &target);
 
     if (err)
         fuse_reply_err(req, fs_errno(err));
@@ -94,7 +110,7 @@ static void local_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *f
         fuse_reply_err(req, EROFS);
         return;
     }
-    err = store_content(fs_of(req)->reader, STORE_HEAD, fs_number_of(node), &content, NULL);
+    err = local_content(fs_of(req), fs_number_of(node), &content);
     if (!err) {
         control__reply_open(req, fi, &content);
         return;

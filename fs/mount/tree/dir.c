@@ -10,6 +10,7 @@
 #include "fs/mount/host/opened.h"
 #include "fs/mount/host/proc.h"
 #include "fs/mount/tree/tree.h"
+#include "store/base/failpoint.h"
 
 struct dir_name {
     uint64_t node;
@@ -78,11 +79,12 @@ static int dir_list(struct fs *fs, struct dir *d, pid_t tid)
     dir_add(d, "..", 2, d->parent);
     if (!err)
         err = store_list(fs->reader, STORE_HEAD, d->node, NULL, 0, dir_add, d);
-    store_read_end(fs->reader);
+    (void)FAILPOINT("fs.dir.listed");
     if (d->node == STORE_ROOT_INO && fs->opt->show_control)
         dir_add(d, ".quorum", 7, FS_CONTROL_ROOT);
     if (!err)
-        dir_add_pending(fs, d, tid);
+        dir_add_pending(fs, d, tid); /* at the same revision, or a name that comes now is in neither part */
+    store_read_end(fs->reader);
     d->fresh = true;
     err = err ? err : d->err;
     if (!err && d->names.cap + d->list.cap > d->counted)

@@ -8,6 +8,7 @@
 #include "fs/mount/commit/commit.h"
 #include "fs/mount/tree/tree.h"
 #include "fs/mount/wait/pending.h"
+#include "store/base/failpoint.h"
 
 #define LEASE XATTRS_FACTS ".lease"
 
@@ -77,6 +78,7 @@ static int fact_get(struct fs *fs, int64_t at, uint64_t ino, const char *fact, s
         return buf_printf(out, "%s", a.lease ? "yes" : "no");
     if (!all && strcmp(fact + 1, "writer"))
         return QE_NODATA;
+    (void)FAILPOINT("fs.facts.writer");
     err = fact_writer(fs, at, ino, &writer);
     if (!err)
         err = all ? buf_printf(out, "writer: %s\n", buf_cstr(&writer)) : buf_append(out, writer.data, writer.len);
@@ -97,11 +99,38 @@ int xattrs_readable(const char *name)
     return strncmp(name, "user.", 5) ? QE_NOTSUP : 0;
 }
 
+static int xattrs_read(struct fs *fs, int64_t at, uint64_t ino, const char *name, struct buf *value)
+{
+    int err;
+
+    if (!xattrs_is_fact(name))
+        return store_getxattr(fs->reader, at, ino, name, strlen(name), value);
+    err = store_read_begin(fs->reader, NULL); /* all facts are of one version */
+    if (!err)
+        err = fact_get(fs, at, ino, name + strlen(XATTRS_FACTS), value);
+    store_read_end(fs->reader);
+    return err;
+}
+
+/* At STORE_HEAD, these two also answer for a file that was deleted since its name was found. */
 static int xattrs_load(struct fs *fs, int64_t at, uint64_t ino, const char *name, struct buf *value)
 {
-    if (xattrs_is_fact(name))
-        return fact_get(fs, at, ino, name + strlen(XATTRS_FACTS), value);
-    return store_getxattr(fs->reader, at, ino, name, strlen(name), value);
+    struct store_attr attr;
+    const int err = xattrs_read(fs, at, ino, name, value);
+
+    if (err == QE_NOENT && at == STORE_HEAD && (at = content_deleted_at(fs, ino, &attr)))
+        return xattrs_read(fs, at, ino, name, value);
+    return err;
+}
+
+static int xattrs_load_names(struct fs *fs, int64_t at, uint64_t ino, struct buf *names)
+{
+    struct store_attr attr;
+    const int err = store_listxattr(fs->reader, at, ino, names);
+
+    if (err == QE_NOENT && at == STORE_HEAD && (at = content_deleted_at(fs, ino, &attr)))
+        return store_listxattr(fs->reader, at, ino, names);
+    return err;
 }
 
 void xattrs_get_at(fuse_req_t req, int64_t at, uint64_t ino, const char *name, size_t size)
@@ -118,7 +147,7 @@ void xattrs_get_at(fuse_req_t req, int64_t at, uint64_t ino, const char *name, s
 void xattrs_list_at(fuse_req_t req, int64_t at, uint64_t ino, size_t size)
 {
     struct buf names = {0};
-    int err = store_listxattr(fs_of(req)->reader, at, ino, &names);
+    int err = xattrs_load_names(fs_of(req), at, ino, &names);
 
     xattrs_reply(req, &names, size, err);
     buf_fini(&names);
@@ -131,8 +160,6 @@ void xattrs_get(fuse_req_t req, fuse_ino_t node, const char *name, size_t size)
     const bool pending = creation_is_hidden(fs, in);
     const struct store_xattr *x;
     struct buf value = {0};
-    struct store_attr attr;
-    int64_t at;
     int err = xattrs_readable(name);
 
     if (!err && pending && xattrs_is_lease(name)) {
@@ -142,8 +169,6 @@ void xattrs_get(fuse_req_t req, fuse_ino_t node, const char *name, size_t size)
         err = x ? buf_append(&value, x->value.data, x->value.len) : QE_NODATA;
     } else if (!err) {
         err = xattrs_load(fs, STORE_HEAD, inode_ino(fs, node), name, &value);
-        if (err == QE_NOENT && (at = content_deleted_at(fs, inode_ino(fs, node), &attr))) /* went since its name was found */
-            err = xattrs_load(fs, at, inode_ino(fs, node), name, &value);
     }
     xattrs_reply(req, &value, size, err);
     buf_fini(&value);
@@ -154,8 +179,6 @@ void xattrs_list(fuse_req_t req, fuse_ino_t node, size_t size)
     struct fs *fs = fs_of(req);
     const struct inode *in = inode_find(fs, node);
     struct buf names = {0};
-    struct store_attr attr;
-    int64_t at;
     int err = 0;
 
     if (creation_is_hidden(fs, in)) {
@@ -165,9 +188,7 @@ void xattrs_list(fuse_req_t req, fuse_ino_t node, size_t size)
                 err = buf_append(&names, "", 1);
         }
     } else {
-        err = store_listxattr(fs->reader, STORE_HEAD, inode_ino(fs, node), &names);
-        if (err == QE_NOENT && (at = content_deleted_at(fs, inode_ino(fs, node), &attr)))
-            err = store_listxattr(fs->reader, at, inode_ino(fs, node), &names);
+        err = xattrs_load_names(fs, STORE_HEAD, inode_ino(fs, node), &names);
     }
     xattrs_reply(req, &names, size, err);
     buf_fini(&names);
