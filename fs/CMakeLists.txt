@@ -253,6 +253,7 @@ add_library(qfs_fs STATIC
     mount/control/why.c
     mount/control/write.c
     mount/file/asker.c
+    mount/file/clamp.c
     mount/file/content.c
     mount/file/creation.c
     mount/file/cursor.c

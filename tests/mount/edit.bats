@@ -181,6 +181,87 @@ assert os.pread(fd, 1 << 20, 0) == old[:5]'
     cp f f.new && cmp f f.new
 }
 
+open_for_copy() { # A has 20 bytes open as 3, and a new file as 4
+    put f 'twenty bytes of text'
+    actor_start A
+    A open 3 f r
+    A open 4 copy wct
+}
+
+# It is whole if a late inotify event has given the kernel the first size again.
+copy_is_refused_or_whole() {
+    actor_begin A copy 3 4 1000
+    if actor_answer A; then
+        A size 4
+        same "size of the copy" "$(said)" 20
+    else
+        same error "$(said)" EINVAL
+    fi
+}
+
+@test "copy_file_range does not stop at the size of a shorter version that was replaced since" {
+    needs_quorumfs
+    open_for_copy
+    put f short
+    put new other
+    mv new f
+    copy_is_refused_or_whole
+}
+
+@test "copy_file_range does not stop at the size that another writer has not committed" {
+    needs_quorumfs
+    open_for_copy
+    actor_start B setsid
+    B open 3 f wt
+    B write 3 short
+    copy_is_refused_or_whole
+    B close 3
+}
+
+@test "copy_file_range copies in pieces from a file that was written in such pieces, grows, and is replaced" {
+    x '{ printf aaaa; printf bbbb; printf cccc; } >f'
+    actor_start A
+    A open 3 f r
+    A open 4 copy wct
+    A copy 3 4 4
+    x 'printf dddd >>f'
+    A copy 3 4 4
+    put new other
+    mv new f
+    A copy 3 4 2
+    A copy 3 4 2
+    A close 4
+    holds copy aaaabbbbcccc
+}
+
+@test "a piece of copy_file_range may end where the file ended before an append" {
+    open_for_copy
+    actor_start B setsid
+    B open 3 f wa
+    B write 3 ' and more'
+    A stat f
+    B close 3
+    A size 3
+    A copy 3 4 20
+    A copy 3 4 20
+    A close 4
+    holds copy 'twenty bytes of text and more'
+}
+
+@test "copy_file_range copies in pieces from a deleted file that its program has extended" {
+    actor_start A
+    A open 3 f +c
+    A unlink f
+    A pwrite 3 0 aaaa
+    A ftruncate 3 8
+    A open 4 copy wct
+    A copy 3 4 4
+    A copy 3 4 4
+    A size 4
+    same size "$(said)" 8
+    A close 4
+}
+
 # bats test_tags=slow
 @test "what cp copies within the tree is one content, however often it is overwritten" {
     head -c 300000 /dev/zero | tr '\0' a >"$S/a"

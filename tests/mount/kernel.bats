@@ -115,6 +115,24 @@ seen = os.read(reader, 100)
 assert seen == b"half and half", seen'
 }
 
+@test "with Yama, copy_file_range refuses a piece only if its source has been shorter" {
+    with_failpoints fs.call.forbidden=error
+    put f 'twenty bytes of text'
+    actor_start A
+    actor_start B setsid
+    A open 3 f r
+    A open 4 f r
+    A open 9 copy wct
+    x 'printf more >>f'
+    A copy 3 9 5
+    B open 3 f wt
+    A open 5 f r
+    B write 3 short
+    A fails EINVAL copy 4 9 5
+    A fails EINVAL copy 5 9 5
+    B close 3
+}
+
 @test "puts are atomic when fdinfo has no inode numbers" {
     with_failpoints fs.fdinfo.old=error
     shell_puts_are_atomic

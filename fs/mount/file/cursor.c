@@ -115,6 +115,7 @@ int cursor_load(struct handle *h)
     if (err)
         return err;
     h->size = h->cursor.size = attr.size;
+    clamp_opened(h);
     inode_keep(h->in, &attr);
     return 0;
 }
@@ -318,6 +319,8 @@ void cursor_choose(struct handle *h, struct content *c)
     assert(handle_is_clean_reader(h));
     content_unref(h->cursor.offer);
     h->cursor.offer = NULL;
+    /* It was to read the newest version, so the choice has to end as it does after a read. */
+    h->cursor.was_read = h->cursor.was_read || h->cursor.base_old;
     if (h->cursor.base_old || !h->cursor.base || h->cursor.base->id != c->id) {
         c->refs++;
         show(h, c, &(struct store_attr){.size = (int64_t)c->bytes.len});

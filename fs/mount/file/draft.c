@@ -142,6 +142,7 @@ static int add_truncation(struct handle *h, int64_t size)
     if (err)
         return err;
     cursor_truncate(h, size);
+    clamp_note(h->in, size);
     size_changed(h->fs, h->in);
     d->cuts = true;
     d->size_crossed = false;

@@ -3,6 +3,7 @@
 #ifndef QFS_FS_HANDLE_H
 #define QFS_FS_HANDLE_H
 
+#include "fs/mount/file/clamp.h"
 #include "fs/mount/file/cursor.h"
 #include "fs/mount/file/draft.h"
 #include "fs/mount/file/inode.h"
@@ -29,6 +30,7 @@ struct handle {
 
     struct cursor cursor;
     struct draft draft;
+    struct clamp clamp;
     int64_t size;      /* of the cursor's version, with the draft on top */
     bool missed_edits; /* commit/reread.c has counted it */
     bool paged;        /* the kernel has read or written a page through it */

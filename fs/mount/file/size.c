@@ -65,6 +65,7 @@ static int64_t note_told(struct inode *in, int64_t size)
     if (size != in->kernel_size.told)
         doubt(in);
     in->kernel_size.told = in->kernel_size.given = size;
+    clamp_note(in, size);
     return size;
 }
 

@@ -78,6 +78,7 @@ struct proc_seen {
     bool opens;   /* it is open, openat or openat2 */
     bool creates; /* it is creat, or open or openat with O_CREAT */
     bool splices; /* it is sendfile or splice */
+    uint64_t copy_length; /* that copy_file_range asks for; else 0 */
 };
 struct proc_seen proc_see(pid_t tid);
 /* Whether Yama keeps this process from seeing the system calls of its callers. */

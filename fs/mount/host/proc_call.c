@@ -160,6 +160,7 @@ struct proc_seen proc_see(pid_t tid)
     seen.opens = c.nr == SYS_openat || c.nr == SYS_openat2 || c.nr == OLD_OPEN;
     seen.creates = c.nr == OLD_CREAT || (c.nr == SYS_openat && (c.args[2] & O_CREAT)) || (c.nr == OLD_OPEN && (c.args[1] & O_CREAT));
     seen.splices = c.nr == SYS_sendfile || c.nr == SYS_splice;
+    seen.copy_length = c.nr == SYS_copy_file_range ? c.args[4] : 0;
     if (seen.kind == PROC_CALL_DESCRIPTOR && (int)c.args[0] >= 0)
         seen.fd = (int)c.args[0];
     else if (seen.kind != PROC_CALL_UNKNOWN || seen.opens)

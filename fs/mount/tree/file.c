@@ -611,16 +611,6 @@ void file_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, 
     file_put(req, h, data, size, off, h->sync || fi->flags & O_DSYNC); /* pwritev2(2) has RWF_DSYNC */
 }
 
-/* copy_file_range(2) copies no further than the size that the kernel knows, which is that of the
- * newest version. Whether the open file shows a longer one, so that the copy would end too
- * early. */
-static bool file_is_cut(const struct handle *h, int64_t end)
-{
-    struct store_attr attr;
-
-    return !store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr) && attr.size == end && attr.size < h->size;
-}
-
 /* After a copy the kernel discards the target's pages, with what has just been changed in them. The holder
  * of another range may have found all its pages in the cache, so that we do not know of its mapping. */
 static bool file_copy_loses_pages(const struct inode *target)
@@ -648,7 +638,7 @@ void file_copy(fuse_req_t req, struct fuse_file_info *from, off_t from_off, stru
     if (!err && size < len)
         cursor_stop_early(h);
     noted_file(h);
-    if (!err && size < len && file_is_cut(h, from_off + (int64_t)size))
+    if (!err && clamp_check(h, fuse_req_ctx(req)->pid, from_off, size, len))
         err = QE_INVAL;
     if (!err)
         err = buf_append(&copy, data, size < len ? size : len);
