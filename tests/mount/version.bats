@@ -194,6 +194,19 @@ assert sizes == {50}, sizes' "$rounds"
     same content "$(said)" short
 }
 
+@test "after a lock has ended, a read gets what its thread has committed by another descriptor" {
+    put f old
+    actor_start A
+    A open 3 f r
+    A flock 3 s
+    A flock 3 u
+    A open 4 f wa
+    A write 4 er
+    A close 4
+    A read 3 100
+    same content "$(said)" older
+}
+
 @test "who goes back to the begin sees what is there now" {
     put f 'one\n'
     actor_start A
