@@ -44,7 +44,10 @@ enum guard_rule {
     GUARD_LEADER = 1 << 15,       /* a leader that is silent or gone prevents no election */
     GUARD_FULL = 1 << 16,         /* a follower with too much to apply takes no more */
     GUARD_PROMISE = 1 << 17,      /* no vote and no candidacy while a promise counts */
-    GUARD_RULES = 1 << 18,        /* one above the last */
+    GUARD_SLOW_VOTE = 1 << 18,    /* an election allows for the time that votes take to write */
+    GUARD_RETRY = 1 << 19,        /* a lost election is followed by a pre-vote */
+    GUARD_BACKPRESSURE = 1 << 20, /* a follower asks for no entries that it would drop */
+    GUARD_RULES = 1 << 21,        /* one above the last */
 };
 
 /* How the guard speaks to the member. Those from `install` on may be NULL. */
