@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "replica/member.h"
@@ -125,13 +126,37 @@ static void wake_cb(uv_async_t *wake)
         loop_step(r);
 }
 
+/* A leader notes since when a majority of the voters has answered it. */
+static void note_majority(struct replica *r, int64_t now_ns)
+{
+    struct guard_server servers[GUARD_MEMBERS_MAX];
+    const unsigned n = raft_state(&r->raft) == RAFT_LEADER ? guard_configuration(&r->guard, servers) : 0;
+
+    for (unsigned i = 0; i < n; i++) {
+        const uint64_t silent_ms = servers[i].silent_ms;
+        unsigned voters = 0, heard = 0;
+
+        for (unsigned k = 0; k < n; k++) {
+            const bool votes = servers[k].role == RAFT_VOTER;
+
+            voters += votes;
+            heard += votes && servers[k].silent_ms <= silent_ms;
+        }
+        if (heard > voters / 2 && silent_ms != UINT64_MAX)
+            r->loop.majority_ns = MAX(r->loop.majority_ns, now_ns - (int64_t)silent_ms * 1000000);
+    }
+}
+
 /* No leader was heard of for an election timeout. Raft's are chosen at random, between the
  * cluster setting and twice that (Raft 5.2): by then an election that goes well is over, so that
  * nobody's write fails for a leader that died. A leader itself would step down if it did not
- * hear from a majority. */
+ * hear from a majority. Leading a majority counts as hearing a leader, or a member would fail its
+ * calls as soon as it has handed over. */
 static bool is_leaderless(struct replica *r, int64_t now_ns)
 {
-    return raft_state(&r->raft) != RAFT_LEADER && now_ns - r->guard.heard_ns > 2 * r->election_ns;
+    const int64_t heard_ns = MAX(r->guard.heard_ns, r->loop.majority_ns);
+
+    return raft_state(&r->raft) != RAFT_LEADER && now_ns - heard_ns > 2 * r->election_ns;
 }
 
 /* Tests: as if the process of one of several members in this one had been stopped. */
@@ -215,6 +240,7 @@ void loop_tick(struct replica *r)
 
     maybe_stand_still(r);
     now = clock_boottime_ns();
+    note_majority(r, now);
     leaderless = is_leaderless(r, now);
     loop_publish(r);
     if (r->loop.stop_deadline_ns) {

@@ -102,6 +102,7 @@ struct loop {
     bool had_readers;             /* when the owner was last told */
     bool closing;                 /* raft_close was called, or was given up */
     uint64_t led_by, led_term;    /* the leader that the log was last told of */
+    int64_t majority_ns;          /* as a leader, it has heard a majority of the voters since then */
     uint64_t heard_term;          /* of the newest AppendEntries */
     bool abandoned;               /* raft was busy or broken when it had to stop: its memory is left alone */
     int64_t stop_deadline_ns;     /* until when a busy raft is waited for */
