@@ -9,7 +9,7 @@
  *   the leader misses a part, or gave up its inbox   ForwardRestart: a new stream at the next tick
  *   the leader's disk is full                     ForwardRefused: the request is answered, unless an earlier try may be in a log
  *   any message was lost, whatever the reason     nothing of ours was applied for a while: a new stream
- *   no leader                                     requests wait for their timeout; after two election timeouts they are answered at once
+ *   no leader                                     requests wait for their timeout; after two election timeouts only closes go on waiting
  *
  * The window (SUBMIT_WINDOW_*) bounds what is sent and unanswered, and with it the leader's inbox. */
 #include <assert.h>

@@ -134,10 +134,26 @@ void submit_leave(struct submit *s)
 
 /* ---- Submitting (any thread) --------------------------------------------------------------------------------------------- */
 
-/* 0, or why nothing is taken now. Under the lock. */
-static int refusal(struct replica *r, unsigned flags)
+static bool is_hurried(const struct replica_request *req)
+{
+    const struct replica_share *how = &req->priv.command.share;
+
+    return how->close_timeout_ms && atomic_load(how->is_hurried);
+}
+
+/* All other commands fail at once while there is no leader. */
+static bool waits_for_leader(const struct replica_request *req)
+{
+    if (req->priv.command.flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT))
+        return true;
+    return req->priv.command.share.close_timeout_ms && !is_hurried(req);
+}
+
+/* 0, or why the command is not taken now. Under the lock. */
+static int refusal(struct replica *r, const struct replica_request *req)
 {
     const struct submit *s = &r->submit;
+    const unsigned flags = req->priv.command.flags;
 
     if (s->refuse && !(s->refuse == QE_SHUTDOWN && flags & SUBMIT_FINAL))
         return s->refuse;
@@ -152,7 +168,7 @@ static int refusal(struct replica *r, unsigned flags)
         return QE_ROFS;
     if (s->session == 0 && !(flags & SUBMIT_SESSION) && !r->id.is_reader)
         return QE_TIMEDOUT; /* it cannot be numbered: there was no quorum yet */
-    if (!(flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT)) && atomic_load(&s->leaderless))
+    if (!waits_for_leader(req) && atomic_load(&s->leaderless))
         return QE_TIMEDOUT;
     return s->waiting_bytes > MEMBER_WAITING_BYTES ? QE_NOMEM : 0;
 }
@@ -181,7 +197,7 @@ static int admit(struct replica *r, struct replica_request *req, const struct st
 {
     struct submit *s = &r->submit;
     const bool is_heavy = req->priv.command.share.weight > 0;
-    const int err = refusal(r, req->priv.command.flags);
+    const int err = refusal(r, req);
 
     if (err || (is_heavy && s->share.held_bytes > MEMBER_WAITING_BYTES))
         return err ? err : QE_NOMEM;
@@ -201,11 +217,12 @@ static void submit_as(struct replica *r, struct replica_request *req, const stru
 {
     struct submit *s = &r->submit;
     const bool locks = cmd->n_ops == 1 && cmd->ops[0].kind == STORE_OP_LOCK;
+    const int timeout_ms = share->close_timeout_ms ? share->close_timeout_ms : r->opt.timeout_ms;
     struct request_list gone = {0};
     bool wake = false;
     int err;
 
-    request_begin(req, flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT) ? 0 : r->opt.timeout_ms);
+    request_begin(req, flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT) ? 0 : timeout_ms);
     if (cmd->n_ops == 1 && store_op_gives_up(&cmd->ops[0]))
         flags |= SUBMIT_GIVES_UP;
     req->priv.command.flags = flags;
@@ -484,6 +501,13 @@ void submit_result(struct replica *r, const struct store_result *result)
     take_result(r, result);
 }
 
+static bool has_expired(const struct replica *r, const struct replica_request *req, int64_t now_ns)
+{
+    const int64_t waited_ms = (now_ns - req->priv.submitted_ns) / 1000000;
+
+    return request_is_late(req, now_ns) || (is_hurried(req) && waited_ms >= r->opt.timeout_ms);
+}
+
 void submit_expire(struct replica *r, int64_t now_ns, bool all)
 {
     struct submit *s = &r->submit;
@@ -493,7 +517,7 @@ void submit_expire(struct replica *r, int64_t now_ns, bool all)
     for (int i = 0; i < 3; i++) {
         for (struct replica_request *req = lists[i]->head, *next; req; req = next) {
             next = req->priv.next;
-            if (!request_is_late(req, now_ns) && (!all || req->priv.command.flags & (SUBMIT_INTERNAL | SUBMIT_PATIENT)))
+            if (!has_expired(r, req, now_ns) && (!all || waits_for_leader(req)))
                 continue;
             if (req->priv.command.share.is_local && lists[i] != &s->share.held)
                 s->expired[s->n_expired++ % SUBMIT_EXPIRED_KEPT] = req->priv.command.seq;

@@ -92,7 +92,7 @@ void submit_internal(struct replica *r, struct replica_request *req, const struc
 bool submit_is_local(struct replica *r, uint64_t session, uint64_t seq); /* it was submitted with `is_local`; store thread */
 void submit_result(struct replica *r, const struct store_result *result); /* store thread */
 /* Raft loop: answers those whose time is over with QE_TIMEDOUT; `all`: everybody's but the
- * member's own and the patient ones. */
+ * member's own, the patient ones, and those with a `close_timeout_ms`. */
 void submit_expire(struct replica *r, int64_t now_ns, bool all);
 void submit_release(struct replica *r); /* raft loop: queues the commands that need not wait for room any more */
 /* New requests are answered with `err`, but for the end of the session while the member stops
