@@ -184,6 +184,7 @@ writer_began() {
 allow_coming_and_going() {
     allow_log 'peer: (member [0-9]+ at|the connection of member|a connection)'
     allow_log 'replica: serving .* without a quorum'
+    allow_log 'replica: this member has lost the majority'
     allow_log 'replica: cannot reserve inode numbers'
     allow_log 'replica: stopping with requests that were not answered in time' # of the last one, which has no quorum for the end of its session
 }

@@ -344,6 +344,7 @@ allowed_in_log() {
 # allow_busy_machine: these warnings can be true of a sound program that gets no processor for a while.
 allow_busy_machine() {
     allow_log 'replica: the disk of the data directory is slow or hangs'
+    allow_log 'replica: this member has lost the majority'
     allow_log 'peer: (member [0-9]+ at|the connection of member)'
     allow_log 'replica: stopping with requests that were not answered in time'
 }
