@@ -1,5 +1,5 @@
 #!/bin/bash
-# A Debian 12 with systemd, sshd, sudo, cron, CA certificates and Postfix.
+# A Debian 12 with systemd, sshd, sudo, cron, CA certificates, Postfix and nginx.
 #
 #   container.sh archive      prints the path of its tar file. The first call needs the network.
 #   container.sh init ROOT    process 1 in new namespaces: boots the system that is unpacked in ROOT
@@ -9,7 +9,8 @@ set -euo pipefail
 
 make_system() { # make_system FOLDER
     chroot_make "$PWD/root" bookworm
-    chroot_install "$PWD/root" systemd openssh-server sudo cron ca-certificates postfix procps netbase
+    chroot_install "$PWD/root" systemd openssh-server sudo cron ca-certificates postfix procps \
+        netbase nginx inotify-tools fuse3
     tar -C root --numeric-owner --exclude './var/lib/apt/lists/*' --exclude './var/cache/apt/*' \
         -cf "$1/root.tar" .
 }
@@ -23,7 +24,7 @@ init() { # init ROOT
     mount -t cgroup2 cgroup2 sys/fs/cgroup
     mount -t tmpfs -o mode=755 tmpfs run
     mount -t tmpfs -o mode=755 tmpfs dev
-    cp -a /dev/{null,zero,full,random,urandom,tty} dev
+    cp -a /dev/{null,zero,full,random,urandom,tty,fuse} dev
     mkdir dev/{pts,shm}
     mount -t devpts -o newinstance,ptmxmode=666,gid=5 devpts dev/pts
     ln -s pts/ptmx dev/ptmx
