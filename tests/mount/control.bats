@@ -18,6 +18,7 @@ compact 644 file
 config 555 directory
 config/advertise 444 file
 config/auto-replace 444 file
+config/close-timeout 444 file
 config/metrics 444 file
 config/closed 644 file
 config/election-timeout 644 file

@@ -80,14 +80,25 @@ static int show_listen(const struct fs_options *o, struct buf *out)
     return buf_printf(out, "%s", o->listen);
 }
 
-static int set_timeout(struct fs_options *o, const char *value)
+static int parse_timeout(int *ms, const char *value)
 {
     int64_t ns;
 
     if (!value_time(value, &ns) || ns < TIMEOUT_MIN_MS * INT64_C(1000000) || ns > TIMEOUT_MAX_MS * INT64_C(1000000))
         return QE_INVAL;
-    o->timeout_ms = (int)(ns / 1000000);
+    *ms = (int)(ns / 1000000);
     return 0;
+}
+
+static int set_timeout(struct fs_options *o, const char *value)
+{
+    return parse_timeout(&o->timeout_ms, value);
+}
+
+static int set_close_timeout(struct fs_options *o, const char *value)
+{
+    o->close_timeout_ms = 0;
+    return *value ? parse_timeout(&o->close_timeout_ms, value) : 0;
 }
 
 static int show_time(int ms, struct buf *out)
@@ -102,6 +113,11 @@ static int show_time(int ms, struct buf *out)
 static int show_timeout(const struct fs_options *o, struct buf *out)
 {
     return show_time(o->timeout_ms, out);
+}
+
+static int show_close_timeout(const struct fs_options *o, struct buf *out)
+{
+    return show_time(o->close_timeout_ms, out);
 }
 
 static int set_time(int *ms, const char *value)
@@ -378,6 +394,8 @@ static const struct opts_row rows[] = {
     {"advertise", "", "HOST or HOST:PORT, or nothing for what it listens on", "where the others reach this member", set_advertise, show_advertise},
     {"timeout", "5s", "a time from 100ms to 10m, like 5s or 500ms; a plain number counts seconds",
      "how long a request waits for the cluster", set_timeout, show_timeout},
+    {"close-timeout", "", "a time from 100ms to 10m, like 2m, or nothing for the same as timeout",
+     "how long a close that commits waits for the cluster", set_close_timeout, show_close_timeout},
     {"reads", "leased", "cached, leased, linearizable or local", "whether a read shows the newest state of the cluster", set_reads, show_reads},
     {"reads-behind", "1s", "a time from 0 to 10m, like 1s or 200ms", "how old the state may be that a read on a reader shows", set_behind, show_behind},
     {"feeds", "", "a number from 0 to 256, or nothing for 64 on a member and 16 on a reader", "how many readers this machine relays changes to",

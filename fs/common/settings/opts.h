@@ -53,6 +53,8 @@ struct fs_options {
     char *listen;       /* "" : no network */
     char *advertise;    /* where other members reach this one; "": at `listen` */
     int timeout_ms;     /* default 5000 */
+    bool timeout_given; /* timeout or close-timeout was set anywhere */
+    int close_timeout_ms; /* never 0 after opts_load */
     bool reads_local;   /* reads = local */
     bool reads_leased;  /* reads = leased, or cached */
     bool reads_cached;  /* reads = cached */

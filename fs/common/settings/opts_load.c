@@ -22,6 +22,7 @@ enum {
     ENV_NAME_SIZE = 64,
 };
 #define ENV_PREFIX "QUORUMFS_"
+#define ENV_DEFAULT_CLOSE_TIMEOUT ENV_PREFIX "DEFAULT_CLOSE_TIMEOUT"
 
 /* What is most likely wrong with a value, for the end of a sentence; or "". */
 static const char *hint_for(const char *name, const char *value)
@@ -53,6 +54,8 @@ static int apply_member(struct fs_options *o, const struct opts_row *row, const 
         buf_printf(why, "%s", qfs_strerror(err));
     else if (!strcmp(row->name, "id"))
         o->id_given = true;
+    else if (!strcmp(row->name, "timeout") || !strcmp(row->name, "close-timeout"))
+        o->timeout_given = true;
     return err;
 }
 
@@ -348,6 +351,8 @@ static int load_env(struct fs_options *o, struct buf *why)
 
         if (!eq || strncmp(*e, ENV_PREFIX, sizeof ENV_PREFIX - 1) || is_of_tests(*e) || is_of_commands(*e))
             continue;
+        if (!strncmp(*e, ENV_DEFAULT_CLOSE_TIMEOUT "=", strlen(ENV_DEFAULT_CLOSE_TIMEOUT "=")))
+            continue;
         name = env_setting(*e, (size_t)(eq - *e));
         if (!name) {
             buf_printf(&unknown, "%s%.*s", unknown.len ? ", " : "", (int)(eq - *e), *e);
@@ -359,6 +364,19 @@ static int load_env(struct fs_options *o, struct buf *why)
     if (!err && unknown.len)
         log_warn("settings", "the environment has names of no setting, which are ignored: %s", buf_cstr(&unknown));
     buf_fini(&unknown);
+    return err;
+}
+
+/* A unit cannot pass its default as a setting, since that would overrule quorumfs.conf. */
+static int default_close_timeout(struct fs_options *o, struct buf *why)
+{
+    const char *of_unit = getenv(ENV_DEFAULT_CLOSE_TIMEOUT);
+    int err = 0;
+
+    if (of_unit && !o->timeout_given)
+        err = apply(o, "close-timeout", of_unit, "environment " ENV_DEFAULT_CLOSE_TIMEOUT, why);
+    if (!o->close_timeout_ms)
+        o->close_timeout_ms = o->timeout_ms;
     return err;
 }
 
@@ -384,12 +402,14 @@ int opts_load(struct fs_options *o, struct buf *why)
             return OPTS_EXIT_FAILED;
         }
     }
-    o->id_given = false;
+    o->id_given = o->timeout_given = false;
     if (load_conf(o, CARRIED_FILE, o->carried, why) || load_conf(o, "quorumfs.conf", NULL, why))
         return OPTS_EXIT_FAILED;
     err = load_env(o, why);
     for (size_t i = 0; !err && i < o->n_given; i++)
         err = apply(o, o->given[i].name, o->given[i].value, o->given[i].where, why);
+    if (!err)
+        err = default_close_timeout(o, why);
     if (!err)
         err = store_setting_agree(value_of(o, "heartbeat"), value_of(o, "election-timeout"), why);
     if (err)

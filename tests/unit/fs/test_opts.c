@@ -131,6 +131,32 @@ static void test_defaults(void **state)
     assert_false(f->c.member.id_given);
 }
 
+/* The default of a unit counts only if the administrator has set neither timeout. */
+static void test_close_timeout(void **state)
+{
+    static const struct {
+        const char *of_unit, *conf, *result;
+    } cases[] = {
+        {"", "", "5s"},
+        {"", "timeout = 7s\n", "7s"},
+        {"2m", "", "2m"},
+        {"2m", "timeout = 5s\n", "5s"},
+        {"2m", "close-timeout = 30s\r\n", "30s"},
+        {"2m", "close-timeout =\n", "5s"},
+        {"2m", "close-timeout = 1s\ntimeout = 9s\n", "1s"},
+    };
+    struct fixture *f = *state;
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        setenv("QUORUMFS_DEFAULT_CLOSE_TIMEOUT", cases[i].of_unit, 1);
+        conf_is(f, cases[i].conf);
+        assert_int_equal(run(f, "quorumfs mount d m"), 0);
+        assert_string_equal(shown(f, "close-timeout"), cases[i].result);
+    }
+    unsetenv("QUORUMFS_DEFAULT_CLOSE_TIMEOUT");
+    refused(f, 2, "quorumfs mount d m --close-timeout 0", "close-timeout", "100ms");
+}
+
 /* quorumfs.conf < environment < command line, and among the words of the command line the last one counts. */
 static void test_precedence(void **state)
 {
@@ -443,7 +469,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(test_##name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(defaults), TEST(precedence), TEST(other_names), TEST(files_of_all_kinds), TEST(mount8),
-        TEST(spellings),
+        TEST(spellings), TEST(close_timeout),
         TEST(mount_as_word_or_option), TEST(cluster_settings),
         TEST(save_keeps_member_settings), TEST(save_begins_a_line), TEST(shown_values_are_values), TEST(help_names_every_setting), TEST(settle_id),
         TEST(large_quota),
