@@ -122,7 +122,7 @@ static void close_locked(fuse_req_t req, struct handle *h, uint64_t owner, bool 
     if (killed)
         unlock(h->fs, u, 0);
     else
-        locked_commit_edits(h, unlock, u);
+        locked_commit_edits(h, true, unlock, u);
 }
 
 /* ---- FLUSH ---- */
@@ -146,7 +146,7 @@ static bool is_awaited(const struct handle *h, pid_t tid)
 
 static void close_decided(fuse_req_t req, struct handle *h, uint64_t owner, bool due, bool killed)
 {
-    const struct commit_call call = {.req = req, .kind = COMMIT_CLOSE};
+    const struct commit_call call = {.req = req, .kind = COMMIT_CLOSE, .is_for_close = true};
     const struct commit_call failing = {.kind = COMMIT_FSYNC, .then = commit_reply_lost_pages, .data = req};
 
     if (flock_has_ranges(h, owner)) {
@@ -288,7 +288,7 @@ static void release_locks(struct fs *fs, void *data, int err)
 
 void close_release(struct handle *h)
 {
-    const struct commit_call call = {.kind = COMMIT_UNASKED, .then = release_locks, .data = h};
+    const struct commit_call call = {.kind = COMMIT_UNASKED, .is_for_close = true, .then = release_locks, .data = h};
 
     h->released = true;
     if (!h->flushed && !h->draft.wrote)

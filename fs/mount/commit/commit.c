@@ -8,11 +8,6 @@
  *      the edits are lost: it is logged, counted, and told by the next fsync of that file by that
  *      user.
  *
- * Three have to wait (`struct commit_waiter`): a commit of a file whose first commit is on its way,
- * since only its result says which inode has the name; an fsync or close that finds the edits
- * already sent by another thread; and a commit behind one that its writer has not asked for, since
- * it must not take effect if that one fails.
- *
  * The first commit of a new file demands that its name is free. If somebody else took it meanwhile,
  * the edits go to his file (commit_name_taken), as they would have if open(2) had found it. The
  * kernel has not been asked whether that file may be opened, so this is checked here. */
@@ -23,13 +18,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <utlist.h>
 
 #include "fs/mount/commit/flock.h"
 #include "fs/mount/commit/order.h"
 #include "fs/mount/commit/rules.h"
+#include "fs/mount/commit/waiter.h"
 #include "fs/mount/file/dropped.h"
 #include "fs/mount/file/holder.h"
+#include "fs/mount/file/key_name.h"
 #include "fs/mount/file/loss.h"
 #include "fs/mount/file/noted.h"
 #include "fs/mount/file/pages.h"
@@ -38,16 +34,6 @@
 #include "fs/mount/wait/pending.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
-
-/* A call that cannot be served yet. */
-struct commit_waiter {
-    struct commit_waiter *next;
-    struct handle *h;  /* a reference */
-    bool has_nothing;  /* it waits for the result of commits that the open file has sent; else it has edits to send */
-    size_t n_others;   /* has_nothing: how many of them are on their way */
-    int err;           /* has_nothing: the first failure among them */
-    struct commit_call call;
-};
 
 /* A commit on its way. */
 struct commit {
@@ -61,6 +47,7 @@ struct commit {
     struct draft_commit draft; /* it owns the edits; without a lock only until it is submitted; those of a new file are in its creation */
     struct store_edit *list; /* owned; the edits as the store wants them */
     bool overwrites;         /* they do more than to append */
+    bool found_empty;        /* an O_TRUNC has found the file empty, and nothing was written */
     bool bare;               /* they are an O_TRUNC alone, which a later content makes void */
     int64_t found_version;   /* what that found */
     bool kills_priv;         /* suid and sgid fall with it */
@@ -70,6 +57,7 @@ struct commit {
     int tries;               /* makes: how often the name was found taken, or free again */
 };
 enum { TRIES_MAX = 100 }; /* then somebody makes and removes that name all the time */
+enum { LOCKS_SEARCHED_MAX = 1000 }; /* with more on this member, each writer counts as a holder */
 #define STAMP_NS INT64_C(2000000000) /* commit_stamp */
 
 /* ---- Failures ---- */
@@ -101,8 +89,7 @@ static void commit_go_on(struct fs *fs, const struct commit_call *call, int err)
         call->then(fs, call->data, err || fs->stage != FS_STOPPED ? err : QE_SHUTDOWN);
 }
 
-/* Ends a call for which no command was sent. */
-static void commit_answer(struct handle *h, const struct commit_call *call, int err)
+void commit_answer(struct handle *h, const struct commit_call *call, int err)
 {
     if (call->req && err)
         fuse_reply_err(call->req, fs_errno(err));
@@ -111,57 +98,6 @@ static void commit_answer(struct handle *h, const struct commit_call *call, int 
     else if (call->req)
         fuse_reply_err(call->req, 0);
     commit_go_on(h->fs, call, err);
-}
-
-static void waiter_add(struct inode *in, struct handle *h, const struct commit_call *call)
-{
-    struct commit_waiter *w = calloc(1, sizeof *w);
-
-    if (!w) {
-        commit_answer(h, call, QE_NOMEM);
-        return;
-    }
-    *w = (struct commit_waiter){.h = h, .call = *call, .has_nothing = !draft_is_dirty(&h->draft) && h->draft.in_flight, .n_others = draft_is_dirty(&h->draft) ? 0 : h->draft.in_flight};
-    handle_ref(h);
-    if (w->has_nothing)
-        pending_awaited(h->fs, 1);
-    LL_APPEND(in->waiters, w);
-}
-
-/* A commit of the open file is settled: tells those who wait for its result. */
-static void waiters_note(struct inode *in, const struct handle *h, int err)
-{
-    for (struct commit_waiter *w = in->waiters; w; w = w->next) {
-        if (w->h != h || !w->n_others)
-            continue;
-        w->n_others--;
-        w->err = err ? err : w->err;
-    }
-}
-
-/* Serves those that need not wait any more. */
-static void waiters_run(struct inode *in)
-{
-    struct commit_waiter *w = in->waiters;
-
-    in->waiters = NULL;
-    while (w) {
-        struct commit_waiter *next = w->next;
-
-        if (w->n_others) {
-            LL_APPEND(in->waiters, w);
-        } else {
-            if (w->has_nothing) {
-                pending_awaited(w->h->fs, -1);
-                commit_answer(w->h, &w->call, w->err);
-            } else {
-                commit_start(w->h, &w->call);
-            }
-            handle_unref(w->h);
-            free(w);
-        }
-        w = next;
-    }
 }
 
 /* The first commit of a new file is settled: the name is bound to `ino`, or nothing of the file is
@@ -258,13 +194,37 @@ static int commit_name_taken(struct fs *fs, struct commit *k)
     return 0;
 }
 
-/* The file has changed under a bare O_TRUNC. 0: it is on its way again; else QE_*. */
+/* The file has changed, so that the condition has failed. 0: it is on its way again; else QE_*. */
 static int commit_once_more(struct commit *k)
 {
     if (k->tries++ == TRIES_MAX)
         return QE_STALE;
     commit_send(k);
     return 0;
+}
+
+/* A file of leases/NAME/keys has lost its name. If it was deleted, a whole new content becomes the first
+ * commit of a new file. 0: it is on its way again; else QE_*. */
+static int commit_key_again(struct fs *fs, struct commit *k)
+{
+    struct inode *in = k->h->in;
+    int err;
+
+    if (fs->stage == FS_STOPPED)
+        return QE_SHUTDOWN;
+    if (!key_name_is_deleted(k->h))
+        return commit_once_more(k);
+    if (!k->draft.is_whole && !k->found_empty)
+        return QE_STALE;
+    err = key_name_create_again(k->h, &k->rights);
+    if (err)
+        return err;
+    in->creation->edits = k->draft.sent.edits;
+    k->draft.sent.edits = (struct edits){0};
+    k->rights = (struct rights){0};
+    k->makes = true;
+    creation_send(in);
+    return commit_name_taken(fs, k);
 }
 
 /* A commit has failed. What is written next must not be committed in two cases. If the writer is not
@@ -294,9 +254,12 @@ static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, u
     struct inode *in = h->in;
 
     assert(h->draft.in_flight && k->makes == creation_is_sent(in));
-    if (err == QE_CANCELED && (k->makes || k->bare)) {
+    if (err == QE_CANCELED && (k->makes || k->bare || h->key_name)) {
         k->call.req = req; /* NULL: the caller was killed */
-        err = k->makes ? commit_name_taken(fs, k) : commit_once_more(k);
+        if (k->makes)
+            err = commit_name_taken(fs, k);
+        else
+            err = h->key_name ? commit_key_again(fs, k) : commit_once_more(k);
         if (!err)
             return;
         if (req)
@@ -313,7 +276,7 @@ static void commit_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, u
     if (err)
         commit_broken(k, err);
     draft_settled(h, &k->draft);
-    waiters_note(in, h, err);
+    waiters_note(h, err);
     if (!err && k->draft.is_whole)
         order_committed(h);
     if (!err)
@@ -435,6 +398,35 @@ static struct store_op *commit_with_xattrs(const struct creation *c, const struc
     return ops;
 }
 
+struct lock_search {
+    pid_t session; /* of the writer */
+    int n_seen;
+    bool is_found;
+};
+
+/* In `(flock 9; job) 9>FILE` the process that took the lock has ended, so anybody may hold it. */
+static bool search_lock(void *data, const struct store_lock *lock)
+{
+    struct lock_search *search = data;
+    const pid_t session = proc_session(lock->pid);
+    const bool may_hold = lock->token && (session == search->session || session == PROC_NO_SESSION);
+
+    search->is_found = may_hold || ++search->n_seen == LOCKS_SEARCHED_MAX;
+    return !search->is_found;
+}
+
+/* A member that is cut off loses its locks. A write that was made under one of them must not wait until
+ * the next holder has written, since it would then overwrite that. */
+static bool commit_may_wait_longer(struct fs *fs, void *data)
+{
+    const struct commit *k = data;
+    struct lock_search search = {.session = k->h->session};
+
+    if (fs->stage == FS_STOPPED || (k->call.then && !k->h->released)) /* that caller could not be killed */
+        return false;
+    return !store_locks_of(fs->reader, replica_session(fs->replica), NULL, search_lock, &search) && !search.is_found;
+}
+
 /* `k` may be settled, and freed, when this returns. */
 static void commit_send(struct commit *k)
 {
@@ -442,7 +434,7 @@ static void commit_send(struct commit *k)
     struct store_op op;
     struct store_command cmd = {.ops = &op, .n_ops = 1, .time_ns = commit_time(k), .uid = k->uid, .gid = 0, .pid = k->pid, .comm = k->comm};
     struct pending_call call = {.req = k->call.req, .done = k->call.kind == COMMIT_WRITE ? pending_done_write : pending_done_err,
-                                .arg = k->call.size, .settle = commit_settle, .data = k, .wake = k->makes};
+                                .arg = k->call.size, .settle = commit_settle, .data = k, .wake = k->makes || k->h->key_name};
     struct store_condition condition;
     struct edits edits = {0};
     struct store_edit *list = NULL;
@@ -450,8 +442,12 @@ static void commit_send(struct commit *k)
 
     commit_op(k, &op);
     commit_kernel(k, &call);
+    call.may_wait_longer = k->call.is_for_close ? commit_may_wait_longer : NULL;
     if (k->makes && !k->taken_by) {
         condition = (struct store_condition){.kind = STORE_IF_BOUND, .parent = op.parent, .name = op.name};
+        cmd.n_conditions = 1;
+    } else if (k->h->key_name) {
+        condition = key_name_condition(k->h, op.ino);
         cmd.n_conditions = 1;
     } else {
         cmd.n_conditions = commit_bare(k, &op, &condition);
@@ -515,6 +511,7 @@ static struct commit *commit_new(struct handle *h, const struct commit_call *cal
     k->h = h;
     k->makes = c;
     k->draft.is_whole = draft_is_whole(&h->draft);
+    k->found_empty = h->draft.state == DRAFT_PRIMED;
     k->kills_priv = h->draft.kills_priv;
     k->rights = h->draft.rights;
     k->bare = h->draft.state == DRAFT_TRUNCATED && !holder_lock_of(h) && !h->in->lease;
@@ -535,14 +532,27 @@ static struct commit *commit_new(struct handle *h, const struct commit_call *cal
     return k;
 }
 
+/* waiter.h has the reasons. */
+static bool commit_must_wait(const struct handle *h)
+{
+    if (creation_is_sent(h->in) || h->draft.unasked)
+        return true;
+    if (!draft_is_dirty(&h->draft))
+        return h->draft.in_flight;
+    for (const struct handle *o = h->in->lease ? h->in->handles : NULL; o; o = o->next)
+        if (o->draft.in_flight)
+            return true;
+    return false;
+}
+
 void commit_start(struct handle *h, const struct commit_call *call)
 {
     struct inode *in = h->in;
     struct commit *k;
 
     assert(h->refs);
-    if (creation_is_sent(in) || (!draft_is_dirty(&h->draft) && h->draft.in_flight) || h->draft.unasked) {
-        waiter_add(in, h, call);
+    if (commit_must_wait(h)) {
+        waiter_add(h, call);
         return;
     }
     if (draft_is_dirty(&h->draft) && flock_refuses(h)) { /* others may have the lock under which this was written */
@@ -639,7 +649,7 @@ void commit_create(struct handle *h, commit_then_cb then, void *data)
 
 void commit_idle(struct handle *h)
 {
-    const struct commit_call call = {.kind = COMMIT_UNASKED};
+    const struct commit_call call = {.kind = COMMIT_UNASKED, .is_for_close = true};
 
     commit_start(h, &call);
 }

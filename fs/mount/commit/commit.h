@@ -19,6 +19,7 @@ enum commit_kind {
 struct commit_call {
     fuse_req_t req;        /* is replied to; NULL: no request waits */
     enum commit_kind kind;
+    bool is_for_close;     /* only a close could report its failure, so it waits for `close-timeout` */
     size_t size;           /* COMMIT_WRITE: what the reply says */
     commit_then_cb then;   /* may be NULL */
     void *data;            /* for `then` */
@@ -27,6 +28,8 @@ struct commit_call {
 /* Commits the edits of an open file. If it has none, but has sent some before, it waits for their
  * result. */
 void commit_start(struct handle *h, const struct commit_call *call);
+/* Ends a call for which no command was sent. */
+void commit_answer(struct handle *h, const struct commit_call *call, int err);
 /* Drops the edits, and the open file commits nothing more. A new file that no other open file will commit goes with them. */
 void commit_abandon(struct handle *h);
 void commit_fsync(fuse_req_t req, struct handle *h);  /* FSYNC; replies */

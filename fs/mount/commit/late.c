@@ -1,5 +1,6 @@
 #include "fs/mount/commit/late.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <stdio.h>
@@ -9,15 +10,18 @@
 #include "fs/mount/commit/locked.h"
 #include "fs/mount/commit/order.h"
 #include "fs/mount/commit/rules.h"
+#include "fs/mount/commit/waiter.h"
 #include "fs/mount/file/noted.h"
 #include "fs/mount/host/drops.h"
 #include "fs/mount/host/proc.h"
 #include "fs/mount/inotify/replay.h"
+#include "store/base/clock.h"
 
 struct late_request {
     struct late_request *next;
     struct fuse_buf buf; /* owns its memory */
     struct drops_wait wait;
+    int64_t since_ns;
 };
 
 struct late {
@@ -218,14 +222,26 @@ static bool waits_by_rules(struct fs *fs, uint64_t node, const struct use *u)
     return false;
 }
 
-static bool has_to_wait(struct fs *fs, const struct fuse_buf *request)
+/* An fsync must not succeed while the commit of a closed file may still fail. */
+static bool has_closed_writer(const struct inode *in)
+{
+    for (const struct handle *h = in ? handle_first(in) : NULL; h; h = handle_next(h))
+        if (h->released && h->draft.in_flight)
+            return true;
+    return false;
+}
+
+/* An overdue request that only names the file goes on, as it would after the commit had timed out. */
+static bool has_to_wait(struct fs *fs, const struct fuse_buf *request, bool is_overdue)
 {
     const struct fuse_in_header *header = request->mem;
     struct use u;
 
     if (!atomic_load(&fs->n_open) || request->size < sizeof *header || replay_is_worker_thread(fs, (pid_t)header->pid))
         return false;
-    if (fs->late->n && is_about_files(header->opcode) && is_late(fs, header->nodeid))
+    if (header->opcode == FUSE_FSYNC)
+        return has_closed_writer(inode_find(fs, header->nodeid));
+    if (!is_overdue && fs->late->n && is_about_files(header->opcode) && is_late(fs, header->nodeid))
         return true;
     u = use_of(header);
     return u.kind != USE_OTHER && waits_by_rules(fs, header->nodeid, &u);
@@ -245,7 +261,7 @@ bool late_keep(struct fs *fs, const struct fuse_buf *request)
 {
     struct late_request *r;
 
-    if (!has_to_wait(fs, request))
+    if (!has_to_wait(fs, request, false))
         return false;
     r = calloc(1, sizeof *r);
     if (r)
@@ -255,11 +271,24 @@ bool late_keep(struct fs *fs, const struct fuse_buf *request)
         return false; /* out of memory: its caller may see the old content */
     }
     memcpy(r->buf.mem, request->mem, request->size);
+    r->since_ns = clock_boottime_ns();
     note_wait(fs, r);
     *fs->late->last = r;
     fs->late->last = &r->next;
     pending_awaited(fs, 1);
     return true;
+}
+
+static void end_wait(struct fs *fs, struct late_request *r)
+{
+    pending_awaited(fs, -1);
+    drops_wait_end(fs, &r->wait);
+}
+
+static void free_request(struct late_request *r)
+{
+    free(r->buf.mem);
+    free(r);
 }
 
 void late_serve(struct fs *fs)
@@ -276,18 +305,50 @@ void late_serve(struct fs *fs)
         struct late_request *next = r->next;
 
         r->next = NULL;
-        if (has_to_wait(fs, &r->buf)) {
+        if (has_to_wait(fs, &r->buf, false)) {
             *fs->late->last = r;
             fs->late->last = &r->next;
         } else {
-            pending_awaited(fs, -1);
-            drops_wait_end(fs, &r->wait);
+            end_wait(fs, r);
             noted_serve(fs, &r->buf);
-            free(r->buf.mem);
-            free(r);
+            free_request(r);
         }
         r = next;
     }
+}
+
+/* A new content that lacks this write must not be committed. */
+static void refuse(struct fs *fs, const struct fuse_in_header *header, late_fail_cb fail)
+{
+    const struct use u = use_of(header);
+
+    if (u.kind == USE_CONTENT && u.h && header->opcode != FUSE_READ) {
+        draft_write_failed(u.h, QE_TIMEDOUT);
+        if (draft_untold(&u.h->draft))
+            order_break(u.h, QE_TIMEDOUT);
+        noted_files(fs, u.h->in->node);
+    }
+    fail(fuse_session_fd(fs->se), header->unique, ETIMEDOUT);
+}
+
+/* The oldest request is the first. */
+int late_tick(struct fs *fs, late_fail_cb fail)
+{
+    struct late *late = fs->late;
+    struct late_request *r;
+
+    while ((r = late->first) && waiter_is_overdue(fs, r->since_ns)) {
+        late->first = r->next;
+        if (!late->first)
+            late->last = &late->first;
+        end_wait(fs, r);
+        if (has_to_wait(fs, &r->buf, true))
+            refuse(fs, r->buf.mem, fail);
+        else
+            noted_serve(fs, &r->buf);
+        free_request(r);
+    }
+    return late->first ? WAITER_TICK_MS : -1;
 }
 
 int late_open(struct fs *fs)
@@ -306,8 +367,7 @@ void late_close(struct fs *fs)
     while (r) { /* the kernel tells their callers when the connection ends */
         struct late_request *next = r->next;
 
-        free(r->buf.mem);
-        free(r);
+        free_request(r);
         r = next;
     }
     free(fs->late);

@@ -4,8 +4,8 @@
  *   - those before which rules.h puts a commit;
  *   - the open of a second process that shares a new file (order.h).
  * They are kept until the commit is settled: as the bytes that the kernel sent, of which libfuse
- * knows nothing yet. They cannot be answered earlier, not even when their callers are killed; so
- * this is for short waits only (compare numbers.h). FUSE loop only. */
+ * knows nothing yet. So a signal does not end their wait (compare numbers.h), but late_tick limits
+ * it. FUSE loop only. */
 #ifndef QFS_FS_LATE_H
 #define QFS_FS_LATE_H
 
@@ -18,6 +18,10 @@ void late_end(struct fs *fs, struct inode *in);
 bool late_keep(struct fs *fs, const struct fuse_buf *request);
 /* Gives libfuse the requests that need not wait any more. */
 void late_serve(struct fs *fs);
+/* Ends the waits that are overdue (waiter.h). `fail` answers a request that cannot be served before its commit.
+ * Returns in how many ms it wants to be called again, or -1. */
+typedef void (*late_fail_cb)(int device, uint64_t unique, int error);
+int late_tick(struct fs *fs, late_fail_cb fail);
 int late_open(struct fs *fs);   /* 0 or QE_NOMEM */
 void late_close(struct fs *fs); /* requests that wait are dropped: the connection ends */
 

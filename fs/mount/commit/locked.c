@@ -143,9 +143,9 @@ bool locked_before_size(struct inode *in, pid_t tid, const struct handle *asked)
 
 /* ---- The end of a lock ---- */
 
-void locked_commit_edits(struct handle *h, commit_then_cb then, void *data)
+void locked_commit_edits(struct handle *h, bool closes, commit_then_cb then, void *data)
 {
-    const struct call c = {.in = h->in, .h = h, .is_for_locks = true};
+    const struct call c = {.in = h->in, .h = h, .is_for_locks = true, .closes = closes};
 
     rules_commit(OP_UNLOCK, &c, h->tgid, then, data);
 }
@@ -179,7 +179,7 @@ static void flushed(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_
     if (err || fs->stage == FS_STOPPED)
         f->then(fs, f->data, err ? err : QE_SHUTDOWN);
     else
-        locked_commit_edits(f->h, f->then, f->data);
+        locked_commit_edits(f->h, false, f->then, f->data);
     free(f);
 }
 
@@ -188,7 +188,7 @@ void locked_commit(struct handle *h, commit_then_cb then, void *data)
     struct flushing *f;
 
     if (!h->in->mapped) {
-        locked_commit_edits(h, then, data);
+        locked_commit_edits(h, false, then, data);
         return;
     }
     f = malloc(sizeof *f);

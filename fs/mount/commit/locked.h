@@ -29,7 +29,7 @@ int locked_truncate(struct handle *h, int64_t size);
 /* Commits all that the owner has written, also to the pages of mappings: its lock is to end. */
 void locked_commit(struct handle *h, commit_then_cb then, void *data);
 /* The same without the pages that the kernel still has. */
-void locked_commit_edits(struct handle *h, commit_then_cb then, void *data);
+void locked_commit_edits(struct handle *h, bool closes, commit_then_cb then, void *data);
 /* Commits all that was written under a lock on the file. No writer waits for the result. */
 void locked_commit_unasked(const struct inode *in, commit_then_cb then, void *data);
 /* Whether a thread that asks for attributes is to be told what `writer` has written. */

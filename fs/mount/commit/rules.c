@@ -141,6 +141,7 @@ void rules_commit(enum operation op, const struct call *c, pid_t told, commit_th
             continue;
         if (proc_is_in(told, o->tgid) || (o == c->h && told == o->tgid))
             call.kind = COMMIT_FSYNC;
+        call.is_for_close = c->closes;
         g->left++;
         commit_start(o, &call);
     }

@@ -154,6 +154,17 @@ static struct handle *next_meant(struct handle *h, struct asker who, bool own)
     return h;
 }
 
+/* In a pool of threads, any of them may ask for an open file that another one has opened. */
+static void pin_in_process(struct inode *in, pid_t tid, struct content *told)
+{
+    for (struct handle *h = in->handles; h; h = h->next) {
+        const bool shows_other = h->cursor.base && h->cursor.base->id != told->id;
+
+        if (shows_other && !h->cursor.was_read && proc_is_in(tid, h->tgid))
+            cursor_pin_size(h, told);
+    }
+}
+
 /* Another thread applies commits meanwhile. So the version is loaded only once, together with its
  * attributes, and all open files get that one. */
 void asker_told(struct inode *in, struct asker who, struct store_attr *attr)
@@ -172,11 +183,13 @@ void asker_told(struct inode *in, struct asker who, struct store_attr *attr)
     }
     for (; h; h = next_meant(h->next, who, own)) {
         if (!newest)
-            (void)cursor_show_last(h); /* or it goes on with what it has */
+            cursor_choose_last(h);
         else if (own || !who.may_walk)
             cursor_choose(h, newest);
         else /* nothing tells how it asks, so the next read decides */
             cursor_offer(h, who.tid, newest);
     }
+    if (newest && who.fd != PROC_BY_PATH)
+        pin_in_process(in, who.tid, newest);
     content_unref(newest);
 }

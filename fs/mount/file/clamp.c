@@ -45,12 +45,11 @@ static bool ends_with_shorter_version(const struct handle *h, int64_t end)
 
 /* Only the first call of a copy is compared. Newer releases of cp go on by read and write only
  * after that one, and their later calls just add what has been appended since. */
-bool clamp_check(struct handle *h, pid_t tid, off_t off, size_t size, size_t left)
+static bool may_end_early(const struct handle *h, pid_t tid, off_t off, size_t size, size_t left)
 {
     const bool is_first = off == 0 || !h->clamp.has_copied;
     uint64_t asked;
 
-    h->clamp.has_copied = true;
     if (size >= left)
         return false;
     if (ends_with_shorter_version(h, off + (int64_t)size))
@@ -61,4 +60,12 @@ bool clamp_check(struct handle *h, pid_t tid, off_t off, size_t size, size_t lef
     if (asked)
         return asked > size;
     return h->clamp.met_shorter && !h->writable; /* a writer meets the sizes of its own edits */
+}
+
+bool clamp_check(struct handle *h, pid_t tid, off_t off, size_t size, size_t left)
+{
+    if (may_end_early(h, tid, off, size, left))
+        return true;
+    h->clamp.has_copied = true;
+    return false;
 }

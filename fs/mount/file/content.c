@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "store/base/failpoint.h"
 
@@ -13,6 +14,11 @@ static void content_leave(struct content *c)
     if (c->in && c->in->content == c)
         c->in->content = NULL;
     c->in = NULL;
+}
+
+bool content_begins_with(const struct buf *b, const struct buf *begin)
+{
+    return b->len >= begin->len && (begin->len == 0 || !memcmp(b->data, begin->data, begin->len));
 }
 
 void content_unref(struct content *c)

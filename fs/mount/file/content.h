@@ -33,6 +33,7 @@ int content_load_deleted(struct fs *fs, const struct inode *in, uid_t uid, struc
 /* A revision at which a deleted file was still there, and its attributes then, with nlink 0. 0:
  * that is not kept. */
 int64_t content_deleted_at(struct fs *fs, uint64_t ino, struct store_attr *attr);
+bool content_begins_with(const struct buf *b, const struct buf *begin);
 void content_unref(struct content *c); /* NULL is fine */
 
 #endif

@@ -1,7 +1,6 @@
 #include "fs/mount/file/cursor.h"
 
 #include <assert.h>
-#include <string.h>
 #include <sys/param.h>
 
 #include "fs/mount/file/noted.h"
@@ -154,6 +153,7 @@ int cursor_revive(struct handle *h, const struct note *n)
     h->cursor.was_read = n->bits & NOTE_WAS_READ;
     h->cursor.follows = n->bits & NOTE_FOLLOWS;
     h->cursor.chosen_ns = n->file.chosen_ns;
+    h->cursor.pinned.read_to = INT64_MAX; /* not noted, so any read may continue the last one */
     if (!err)
         err = cursor_load(h);
     if (err || !h->cursor.base || !n->file.rev || h->cursor.base->id == n->file.content)
@@ -167,6 +167,7 @@ void cursor_fini(struct handle *h)
     content_unref(h->cursor.base);
     content_unref(h->cursor.offer);
     content_unref(h->cursor.paged);
+    pinned_clear(&h->cursor.pinned);
     drop_view(h);
 }
 
@@ -212,7 +213,7 @@ static int load_last(struct handle *h, struct content **c, struct store_attr *at
     return *c || !h->readable ? 0 : content_load_at(h->fs, h->in, at, h->uid, c, attr);
 }
 
-int cursor_show_last(struct handle *h)
+static int show_last(struct handle *h)
 {
     struct content *c;
     struct store_attr attr;
@@ -239,7 +240,7 @@ static int advance(struct handle *h)
                       : store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr);
     if (err == QE_NOENT) {
         h->cursor.base_old = false;
-        return cursor_show_last(h);
+        return show_last(h);
     }
     if (err)
         return err;
@@ -270,8 +271,9 @@ int cursor_catch_up(struct handle *h)
     struct store_attr attr;
     int err = newest_attr(h, &attr);
 
+    pinned_clear(&h->cursor.pinned);
     if (err)
-        return err == QE_NOENT ? cursor_show_last(h) : err;
+        return err == QE_NOENT ? show_last(h) : err;
     if (h->cursor.base_old || (h->readable ? !h->cursor.base || h->cursor.base->id != attr.content
                                            : h->cursor.size != attr.size))
         err = advance(h);
@@ -314,6 +316,48 @@ bool cursor_is_behind(const struct handle *h, const struct store_attr *attr)
 
 /* ---- A stat chooses the version of the next read ---- */
 
+void cursor_pin_size(struct handle *h, struct content *c)
+{
+    assert(!h->cursor.was_read);
+    pinned_add_size(&h->cursor.pinned, c);
+}
+
+/* Has to be called before a stat replaces the version that is shown. */
+static void pin_shown(struct handle *h)
+{
+    struct cursor *c = &h->cursor;
+
+    if (!c->base || c->base_old || c->has_view) {
+        pinned_clear(&c->pinned);
+    } else if (!c->was_read) {
+        pinned_add_size(&c->pinned, c->base);
+    } else if (!c->at_end && !c->pinned.begun) {
+        c->base->refs++;
+        c->pinned.begun = c->base;
+    }
+}
+
+void cursor_take_pinned(struct handle *h, size_t size, off_t off)
+{
+    struct cursor *c = &h->cursor;
+    struct content *needed;
+
+    if (!handle_is_clean_reader(h) || !c->base || c->base_old)
+        return;
+    needed = pinned_find(&c->pinned, c->base, size, off);
+    if (!needed)
+        return;
+    show(h, needed, &(struct store_attr){.size = (int64_t)needed->bytes.len});
+    c->began = off > 0;
+    c->has_last = false;
+}
+
+void cursor_choose_last(struct handle *h)
+{
+    pin_shown(h);
+    (void)show_last(h);
+}
+
 void cursor_choose(struct handle *h, struct content *c)
 {
     assert(handle_is_clean_reader(h));
@@ -322,6 +366,7 @@ void cursor_choose(struct handle *h, struct content *c)
     /* It was to read the newest version, so the choice has to end as it does after a read. */
     h->cursor.was_read = h->cursor.was_read || h->cursor.base_old;
     if (h->cursor.base_old || !h->cursor.base || h->cursor.base->id != c->id) {
+        pin_shown(h);
         c->refs++;
         show(h, c, &(struct store_attr){.size = (int64_t)c->bytes.len});
     }
@@ -365,10 +410,12 @@ void cursor_take_offer(struct handle *h, pid_t tid, size_t size)
 
     h->cursor.offer = NULL;
     if (c && handle_is_clean_reader(h) && !h->cursor.in_middle && (int64_t)size != h->size &&
-        (tid == h->cursor.offered_to || size == c->bytes.len))
+        (tid == h->cursor.offered_to || size == c->bytes.len)) {
+        pin_shown(h);
         show(h, c, &(struct store_attr){.size = (int64_t)c->bytes.len});
-    else
+    } else {
         content_unref(c);
+    }
 }
 
 /* Replaces `*c` by a content that has these edits too. After an error it is NULL. */
@@ -411,11 +458,6 @@ void cursor_settled(struct handle *h)
 /* ---- Readers that are shown edits: a program reads its temporary file again by name, or hands the
  * name to another one ---- */
 
-static bool begins_with(const struct buf *b, const struct buf *begin)
-{
-    return b->len >= begin->len && (begin->len == 0 || !memcmp(b->data, begin->data, begin->len));
-}
-
 /* The open file `m` has made the file. Shows the reader `h` what was written through `m`, if that
  * begins with `begin`, which it has been shown before, and has more. Else `h` goes on with what it
  * has. `m` has its edits since the last commit. What comes before them is the base of `h`, or the
@@ -438,7 +480,7 @@ static int show_made(struct handle *h, const struct buf *begin)
         err = edits_apply(coming, &now);
     if (!err)
         err = edits_apply(&m->draft.edits, &now);
-    h->cursor.peeks = err || begins_with(&now, begin);
+    h->cursor.peeks = err || content_begins_with(&now, begin);
     if (!err && h->cursor.peeks) {
         buf_move(&h->cursor.view, &now);
         h->cursor.has_view = true;
@@ -478,7 +520,7 @@ static int read_on(struct handle *h)
         err = load_last(h, &c, &attr);
     if (err)
         return err == QE_NOENT ? 0 : err;
-    if (c != h->cursor.base && begins_with(&c->bytes, shown(h))) {
+    if (c != h->cursor.base && content_begins_with(&c->bytes, shown(h))) {
         c->refs++;
         show(h, c, &attr);
     }
@@ -542,8 +584,9 @@ int cursor_read_page(struct handle *h, size_t size, off_t off, const void **data
     return 0;
 }
 
-int cursor_read(struct handle *h, size_t size, off_t off, const void **data, size_t *len)
+int cursor_get(struct handle *h, size_t size, off_t off, const void **data, size_t *len)
 {
+    const bool begins_again = off == 0 && h->cursor.began;
     const struct buf *b;
     int err = 0;
 
@@ -551,7 +594,7 @@ int cursor_read(struct handle *h, size_t size, off_t off, const void **data, siz
      * read from the start again. */
     if (!draft_is_dirty(&h->draft) &&
         (h->cursor.base_old || (!h->cursor.base && h->readable && !h->cursor.has_view) ||
-         (off == 0 && h->cursor.began && !h->draft.in_flight)))
+         (begins_again && !h->draft.in_flight)))
         err = advance(h);
     else if (h->cursor.follows)
         err = cursor_catch_up(h);
@@ -567,16 +610,30 @@ int cursor_read(struct handle *h, size_t size, off_t off, const void **data, siz
         b = shown(h);
     }
     slice(b, size, off, data, len);
-    h->cursor.began = h->cursor.began || off == 0;
-    h->cursor.in_middle = *len > 0 && (uint64_t)off + *len < b->len;
-    h->cursor.at_end = *len == 0;
-    h->cursor.was_read = true;
+    h->cursor.began = h->cursor.began || begins_again;
     return 0;
 }
 
-void cursor_stop_early(struct handle *h)
+void cursor_note_read(struct handle *h, off_t off, size_t len)
 {
-    h->cursor.in_middle = true;
+    struct cursor *c = &h->cursor;
+
+    c->began = c->began || off == 0;
+    c->in_middle = len > 0 && (uint64_t)off + len < shown(h)->len;
+    c->at_end = len == 0;
+    c->was_read = true;
+    pinned_clear(&c->pinned);
+    c->pinned.read_from = off;
+    c->pinned.read_to = off + (off_t)len;
+}
+
+int cursor_read(struct handle *h, size_t size, off_t off, const void **data, size_t *len)
+{
+    const int err = cursor_get(h, size, off, data, len);
+
+    if (!err)
+        cursor_note_read(h, off, *len);
+    return err;
 }
 
 bool cursor_reads_anew(const struct handle *h, off_t off)

@@ -5,7 +5,8 @@
  *
  * An open file without edits is "clean". It moves to a newer version
  *   - after its own commit,
- *   - when its program is told that version's attributes (asker.h),
+ *   - when its program is told that version's attributes (asker.h), unless the next read shows that
+ *     the program needs an earlier version (pinned.h),
  *   - when it is read from the start again, and at the end of the file.
  * One with edits moves at each use, and so does every open file under a lock: commit/locked.h.
  *
@@ -13,7 +14,7 @@
 #ifndef QFS_FS_CURSOR_H
 #define QFS_FS_CURSOR_H
 
-#include "fs/mount/file/content.h"
+#include "fs/mount/file/pinned.h"
 
 struct handle;
 struct note;
@@ -38,6 +39,7 @@ struct cursor {
 
     struct content *offer; /* a reference, or NULL: cursor_offer */
     pid_t offered_to;
+    struct pinned pinned;
     struct content *paged; /* a reference; what a mapping was given last, or NULL */
 };
 
@@ -49,8 +51,7 @@ int cursor_load(struct handle *h);
 int cursor_revive(struct handle *h, const struct note *n);
 void cursor_fini(struct handle *h);
 
-int cursor_catch_up(struct handle *h);  /* moves to the newest version; edits stay on top */
-int cursor_show_last(struct handle *h); /* the same for a deleted file, once */
+int cursor_catch_up(struct handle *h); /* moves to the newest version; edits stay on top */
 int64_t cursor_newest_size(const struct handle *h); /* what it would show after cursor_catch_up */
 /* The size of the newest version with all edits on top. */
 int64_t cursor_edited_size(const struct handle *h);
@@ -63,6 +64,10 @@ bool cursor_is_behind(const struct handle *h, const struct store_attr *attr);
 
 /* The next read of a clean reader is of the version `c`. The caller keeps its reference. */
 void cursor_choose(struct handle *h, struct content *c);
+/* The same for the last version of a deleted file. After a failure it goes on with what it has. */
+void cursor_choose_last(struct handle *h);
+/* Its process was told the size of `c`, but probably for another open file. */
+void cursor_pin_size(struct handle *h, struct content *c);
 /* Has to be called before each read(2). The choice lasts only for a moment. Later, only a read of
  * just the size that stat returned still gets that version. */
 void cursor_end_choice(struct handle *h, size_t size);
@@ -71,7 +76,8 @@ void cursor_end_choice(struct handle *h, size_t size);
 void cursor_offer(struct handle *h, pid_t tid, struct content *c);
 /* Offers the newest version with the edits of `writer`. */
 int cursor_offer_edits(struct handle *h, pid_t tid, const struct handle *writer);
-void cursor_take_offer(struct handle *h, pid_t tid, size_t size); /* before each read(2) */
+void cursor_take_offer(struct handle *h, pid_t tid, size_t size);  /* before each read(2) */
+void cursor_take_pinned(struct handle *h, size_t size, off_t off); /* after that */
 
 /* ---- Reading ---- */
 
@@ -80,9 +86,12 @@ void cursor_take_offer(struct handle *h, pid_t tid, size_t size); /* before each
 int cursor_peek(struct handle *h, pid_t tid);
 /* `data` is borrowed until the next call. */
 int cursor_read(struct handle *h, size_t size, off_t off, const void **data, size_t *len);
-/* The same for a page. All mappings of a file share its pages, so they show the newest content. */
+/* Its two halves, for a request that may yet be refused, or use only a part of the bytes. */
+int cursor_get(struct handle *h, size_t size, off_t off, const void **data, size_t *len);
+void cursor_note_read(struct handle *h, off_t off, size_t len);
+/* As cursor_read, for a page. All mappings of a file share its pages, so they show the newest
+ * content. */
 int cursor_read_page(struct handle *h, size_t size, off_t off, const void **data, size_t *len);
-void cursor_stop_early(struct handle *h); /* the caller has used only a part of the last read */
 /* Whether a read at `off` asks for a newer version: it is of the start, or the end, once more. */
 bool cursor_reads_anew(const struct handle *h, off_t off);
 /* Notes a read(2) at `off`. True: it is the first one that goes back to the start. */

@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "fs/mount/file/asker.h"
+#include "fs/mount/file/key_name.h"
 #include "fs/mount/file/noted.h"
 #include "fs/mount/host/proc.h"
 #include "store/base/clock.h"
@@ -58,6 +59,7 @@ void handle_unref(struct handle *h)
     if (h->note && (h->note->bits & NOTE_RELEASED))
         noted_release(h);
     cursor_fini(h);
+    key_name_close(h);
     if (h->poll)
         fuse_pollhandle_destroy(h->poll);
     DL_DELETE(in->handles, h);

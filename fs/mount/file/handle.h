@@ -27,6 +27,7 @@ struct handle {
     int64_t opened_ns;
     uint64_t number; /* st_ino, which stays the same while the file is open: handle_number */
     bool moved; /* the file was renamed since: the kernel may report the close by the old name */
+    struct key_name *key_name; /* owned; of a writer in leases/NAME/keys, else NULL */
 
     struct cursor cursor;
     struct draft draft;

@@ -63,7 +63,7 @@ struct inode {
     bool size_told;               /* an answer with its size may be on its way to the kernel: size.c */
     struct kernel_size kernel_size;
     size_t n_late;                /* commits on their way for which no close waits: late.c */
-    struct commit_waiter *waiters; /* closes and fsyncs that wait for a commit: commit.c */
+    struct commit_waiter *waiters; /* closes and fsyncs that wait for a commit: commit/waiter.h */
     struct content *content;      /* what was loaded last; borrowed from the open files that show it, or NULL */
     struct buf mirror;            /* of the kernel's pages: mirror.h */
     size_t mirror_counted;        /* what content_count knows of it */
@@ -110,6 +110,8 @@ struct inode_table {
     size_t n_reread_paths;
     struct inode *by_node;
     struct creation *creations;    /* all files in the making */
+    struct commit_waiter *waiters; /* those of all files */
+    int64_t waiters_checked_ns;    /* when waiters_tick last looked at them */
     struct dirty_count *dirty;     /* by uid */
     _Atomic int64_t content_bytes; /* content.c: contents of open files, shared by version */
     bool settling;                 /* sharing.c: the other members are gone, what they did is being applied */

@@ -10,6 +10,7 @@ struct call {
     const struct handle *h; /* the open file that it uses; NULL: it uses the file's name */
     pid_t tid;
     bool is_for_locks; /* it acts for all who take part in a lock on the file, and nobody else */
+    bool closes;       /* it is a close(2) */
 };
 
 /* The first one that applies. */

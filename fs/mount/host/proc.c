@@ -123,11 +123,12 @@ bool proc_login(pid_t pid, uid_t *out)
     return pid > 0 && proc_kept_read(pid, PROC_LOGINUID, text, sizeof text) > 0 && sscanf(text, "%u", out) == 1 && *out != (uid_t)-1;
 }
 
-bool proc_is_dying(pid_t tid)
+#define SIGNAL_BIT(number) (UINT64_C(1) << ((number) - 1))
+
+static bool is_gone_or_has_signal(pid_t tid, uint64_t signals)
 {
     char text[PROC_STATUS_MAX];
     uint64_t own = 0, shared = 0;
-    const uint64_t kill_bit = UINT64_C(1) << 8; /* SIGKILL is 9 */
 
     if (tid <= 0)
         return false;
@@ -135,7 +136,17 @@ bool proc_is_dying(pid_t tid)
         return !proc_exists(tid);
     proc_find_field(text, "\nSigPnd:", 16, &own);
     proc_find_field(text, "\nShdPnd:", 16, &shared);
-    return (own | shared) & kill_bit;
+    return (own | shared) & signals;
+}
+
+bool proc_is_dying(pid_t tid)
+{
+    return is_gone_or_has_signal(tid, SIGNAL_BIT(SIGKILL));
+}
+
+bool proc_is_asked_to_end(pid_t tid)
+{
+    return is_gone_or_has_signal(tid, SIGNAL_BIT(SIGKILL) | SIGNAL_BIT(SIGTERM) | SIGNAL_BIT(SIGINT) | SIGNAL_BIT(SIGHUP));
 }
 
 bool proc_is_exiting(pid_t tid)

@@ -19,6 +19,7 @@
 #include "fs/mount/commit/reread.h"
 #include "fs/mount/file/dirty.h"
 #include "fs/mount/file/kept.h"
+#include "fs/mount/file/key_name.h"
 #include "fs/mount/file/loss.h"
 #include "fs/mount/file/mirror.h"
 #include "fs/mount/file/noted.h"
@@ -164,6 +165,8 @@ void file_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
         err = chmod_check_committed(req, in, PERM_READ);
     if (!err)
         err = file_open_handle(fs, in, fi->flags, fuse_req_ctx(req), false, &h);
+    if (!err && (err = key_name_open(h, req, 0, NULL)))
+        file_drop(h);
     if (err) {
         if (err == QE_STALE && !again)
             file_send_back(fs, tid);
@@ -476,6 +479,7 @@ static int file_read_bytes(struct handle *used, pid_t tid, size_t size, off_t of
     if (cursor_begins_again(used, off))
         kept_take_attributes(used->fs, used->in->node);
     cursor_take_offer(h, tid, size);
+    cursor_take_pinned(h, size, off);
     reread_note(h, tid);
     return err ? err : cursor_read(h, size, off, data, len);
 }
@@ -619,7 +623,8 @@ static bool file_copy_loses_pages(const struct inode *target)
 }
 
 /* copy_file_range(2). Without it the kernel would copy page by page, which may be of several
- * versions. After EINVAL programs copy by read and write. After EOPNOTSUPP the kernel copies by
+ * versions. After EINVAL some programs copy by read and write, so a refusal must not count as a read.
+ * Others turn to sendfile(2), which has no such protection. After EOPNOTSUPP the kernel copies by
  * itself, and keeps the target's pages. */
 void file_copy(fuse_req_t req, struct fuse_file_info *from, off_t from_off, struct fuse_file_info *to, off_t to_off, size_t size)
 {
@@ -633,15 +638,17 @@ void file_copy(fuse_req_t req, struct fuse_file_info *from, off_t from_off, stru
     file_handle(to)->append = false; /* the kernel refuses a copy to a file with O_APPEND, so fcntl(2) has cleared it */
     if (!err && file_copy_loses_pages(file_handle(to)->in))
         err = QE_NOTSUP;
+    if (!err && from_off > 0) /* the size may be the kernel's, so it chooses no version */
+        cursor_take_pinned(h, size, from_off);
     if (!err)
-        err = cursor_read(h, SIZE_MAX, from_off, &data, &len);
-    if (!err && size < len)
-        cursor_stop_early(h);
-    noted_file(h);
+        err = cursor_get(h, SIZE_MAX, from_off, &data, &len);
     if (!err && clamp_check(h, fuse_req_ctx(req)->pid, from_off, size, len))
         err = QE_INVAL;
     if (!err)
         err = buf_append(&copy, data, size < len ? size : len);
+    if (!err)
+        cursor_note_read(h, from_off, copy.len);
+    noted_file(h);
     if (err)
         fuse_reply_err(req, fs_errno(err));
     else if (copy.len == 0)

@@ -10,7 +10,10 @@
  *   pending_interrupted with its own locks held, so that only marks the record. pending_look
  *   decides: at once, and every 100 ms from then on, since the fatal signal may be a later one.
  * - A read has to end. So pending_look also ends barriers whose time is up, should replica not do
- *   it. */
+ *   it.
+ * - A close may wait far longer than `timeout`. No signal reaches a process that is exiting, and a
+ *   handler cannot run during the call. So such callers are answered after `timeout`, while the
+ *   command goes on. */
 #include "fs/mount/wait/pending.h"
 
 #include <assert.h>
@@ -48,6 +51,7 @@ struct pending {
     pending_late_cb late; /* may reply at the deadline; or NULL */
 
     atomic_bool claimed; /* somebody answers call.req */
+    atomic_bool is_hurried; /* of a close: see struct replica_share */
 
     /* The result: set before it is in the mailbox. */
     int err;
@@ -59,6 +63,7 @@ struct pending {
 
     /* FUSE loop only. */
     bool marked; /* the caller got a signal */
+    bool is_overdue; /* a close that has waited for longer than `timeout` */
     bool held;   /* by a failpoint: replica has not been asked yet */
     struct pending *prev, *next;
 };
@@ -145,6 +150,8 @@ bool pending_has_older(struct fs *fs, int64_t ns)
 
 void pending_stopping(struct fs *fs)
 {
+    for (struct pending *p = fs->pending->live; p; p = p->next)
+        atomic_store(&p->is_hurried, true);
     pending_awaited(fs, 1);
     eventfd_write(fs->pending->wake, 1); /* what was answered before waits for a next request, and none may come */
 }
@@ -313,6 +320,28 @@ static void pending_give_up(struct pending *p, int error)
         fuse_reply_err(p->call.req, error);
 }
 
+static bool may_outlast_timeout(const struct pending *p)
+{
+    return p->call.may_wait_longer && p->fs->opt->close_timeout_ms > p->fs->opt->timeout_ms;
+}
+
+/* Returns whether `timeout` has yet to pass. */
+static bool look_at_close(struct pending *p, int64_t now_ns)
+{
+    if (now_ns - p->since_ns < p->fs->opt->timeout_ms * INT64_C(1000000))
+        return true;
+    if (!p->is_overdue) {
+        p->is_overdue = true;
+        if (!p->call.may_wait_longer(p->fs, p->call.data))
+            atomic_store(&p->is_hurried, true);
+        else if (pending_is_awaited(p) && proc_is_exiting(p->tid))
+            pending_give_up(p, ETIMEDOUT);
+    }
+    if (p->marked && pending_is_awaited(p) && proc_is_asked_to_end(p->tid))
+        pending_give_up(p, ETIMEDOUT);
+    return false;
+}
+
 /* Answers callers that are being killed, and barriers whose time is up. As long as others have a
  * signal or a deadline, it is called again. */
 static void pending_look(struct pending_queue *q)
@@ -326,7 +355,8 @@ static void pending_look(struct pending_queue *q)
             p->held = false;
             replica_barrier(p->fs->replica, &p->request);
         }
-        again = again || p->held;
+        if (p->held || (may_outlast_timeout(p) && look_at_close(p, now)))
+            again = true;
         if (!p->call.req || atomic_load(&p->claimed) || (!p->marked && !p->deadline_ns))
             continue;
         if (p->deadline_ns && now >= p->deadline_ns)
@@ -510,6 +540,7 @@ void pending_submit(struct fs *fs, struct store_command *cmd, const struct pendi
     struct pending *p = pending_wait_replica(fs, call);
     struct user_names names;
     struct store_command named;
+    struct replica_share share = {.is_local = true};
     char comm[16];
 
     if (!p)
@@ -528,7 +559,14 @@ void pending_submit(struct fs *fs, struct store_command *cmd, const struct pendi
     if (cmd->comm == comm) /* the hold needs the thread, but the log names the process, as it does for a commit */
         named.pid = proc_tgid(cmd->pid);
     /* What nobody waits for has already happened as its program sees it, so nothing may pass it. */
-    replica_submit_shared(fs->replica, &p->request, &named, &(struct replica_share){.weight = call->req ? weight_of(fs, cmd) : 0, .is_local = true});
+    share.weight = call->req ? weight_of(fs, cmd) : 0;
+    if (call->may_wait_longer && fs->stage < FS_STOPPING) {
+        share.close_timeout_ms = fs->opt->close_timeout_ms;
+        share.is_hurried = &p->is_hurried;
+    }
+    if (may_outlast_timeout(p))
+        pending_set_timer(fs->pending);
+    replica_submit_shared(fs->replica, &p->request, &named, &share);
 }
 
 void pending_barrier(struct fs *fs, fuse_req_t req, pending_settle_cb settle, void *data)

@@ -8,7 +8,7 @@
  * Files are those of the tree as well. The kernel has a node of its own for them, whose struct
  * inode (fs/mount/file/inode.h) has the file's inode number in the store, and the lease. So opening,
  * writing and committing are done by the same code as in the live tree, and the commit attaches the
- * file.
+ * file. Unlike there, it does not pass over a file that was deleted (fs/mount/file/key_name.h).
  *
  * The kernel checks permissions, as in the tree. Besides, only the owner of the lease and root may
  * attach files. Programs that watch the tree with inotify are told of changes made here as if
@@ -25,6 +25,7 @@
 #include "fs/mount/control/lease/leases.h"
 #include "fs/mount/control/listing.h"
 #include "fs/mount/control/state.h"
+#include "fs/mount/file/key_name.h"
 #include "fs/mount/file/noted.h"
 #include "fs/mount/fresh/gate.h"
 #include "fs/mount/host/opened.h"
@@ -256,14 +257,16 @@ static void keys_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi
     gate_control_open(req, node, fi, open_now);
 }
 
-static void reply_create(fuse_req_t req, uint64_t lease, const struct store_attr *attr, struct handle *h, struct fuse_file_info *fi)
+static void reply_create(fuse_req_t req, uint64_t lease, const struct store_attr *attr, const char *name, struct handle *h, struct fuse_file_info *fi)
 {
     struct fs *fs = fs_of(req);
     struct fuse_entry_param e;
     int err;
 
     file_info(h, fi);
-    err = make_entry(fs, lease, attr, &e);
+    err = key_name_open(h, req, attr->parent, name);
+    if (!err)
+        err = make_entry(fs, lease, attr, &e);
     if (err) {
         file_drop(h);
         fuse_reply_err(req, fs_errno(err));
@@ -275,7 +278,7 @@ static void reply_create(fuse_req_t req, uint64_t lease, const struct store_attr
 
 /* Opens a file that the tree has. If the file is not attached yet, closing it attaches it, even if
  * nothing was written. `mine`: this request has made the file. */
-static void create_existing(fuse_req_t req, uint64_t lease, const struct store_attr *attr, struct fuse_file_info *fi, bool mine)
+static void create_existing(fuse_req_t req, uint64_t lease, const struct store_attr *attr, const char *name, struct fuse_file_info *fi, bool mine)
 {
     const struct keys_key key = {lease, attr->ino};
     struct fs *fs = fs_of(req);
@@ -292,8 +295,17 @@ static void create_existing(fuse_req_t req, uint64_t lease, const struct store_a
     if (err)
         fuse_reply_err(req, fs_errno(mine ? QE_TIMEDOUT : err));
     else
-        reply_create(req, lease, attr, h, fi);
+        reply_create(req, lease, attr, name, h, fi);
     nodes_forget(&fs->control->lease_keys, node, 0); /* frees it if the kernel does not know it */
+}
+
+/* cp and mv do not find a file that is not attached yet. So they create it with O_EXCL. */
+static void refuse_create(fuse_req_t req, int err)
+{
+    if (err == QE_EXIST)
+        control__failed(fs_of(req), fuse_req_ctx(req)->uid, "leases",
+                        "the key exists already, and cp and mv do not replace a key outside the lease: use cat FILE > keys/PATH");
+    fuse_reply_err(req, fs_errno(err));
 }
 
 /* A create with O_EXCL. The cluster has to decide who gets the name, so the file is made and
@@ -312,9 +324,9 @@ static void exclusive_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev
     if (req && !err && store_getattr(fs->reader, STORE_HEAD, ino, &attr))
         err = QE_TIMEDOUT; /* it was removed again: ETIMEDOUT says that it may have been made */
     if (req && err)
-        fuse_reply_err(req, fs_errno(err));
+        refuse_create(req, err);
     else if (req)
-        create_existing(req, x->lease, &attr, &x->fi, true);
+        create_existing(req, x->lease, &attr, NULL, &x->fi, true);
     free(x);
 }
 
@@ -351,7 +363,7 @@ static void create_pending(fuse_req_t req, uint64_t lease, const struct store_op
         fuse_reply_err(req, fs_errno(err));
     } else {
         creation_attr(in->creation, 0, &attr);
-        reply_create(req, lease, &attr, h, fi);
+        reply_create(req, lease, &attr, name, h, fi);
     }
     nodes_forget(&fs->control->lease_keys, node, 0); /* frees it if the kernel does not know it */
 }
@@ -411,14 +423,14 @@ static void keys_create(fuse_req_t req, fuse_ino_t parent, const char *name, mod
     if (!err)
         err = file_create_check(fs, fuse_req_ctx(req), dir.ino, name);
     if (!err && !(err = create_look(req, &dir, name, fi->flags, &attr))) {
-        create_existing(req, dir.lease, &attr, fi, false);
+        create_existing(req, dir.lease, &attr, name, fi, false);
         return;
     }
     if (err == QE_NOENT && (c = pending_of(req, &dir, name)) && !(fi->flags & O_EXCL)) {
         err = attr_of(fs, c->in->node, fuse_req_ctx(req)->pid, &attr);
         attr.lease = dir.lease;
         if (!err) {
-            create_existing(req, dir.lease, &attr, fi, false);
+            create_existing(req, dir.lease, &attr, name, fi, false);
             return;
         }
     }
@@ -430,7 +442,7 @@ static void keys_create(fuse_req_t req, fuse_ino_t parent, const char *name, mod
     if (!err && !(op.new_ino = replica_new_ino(fs->replica, STORE_FILE)))
         err = QE_TIMEDOUT;
     if (err)
-        fuse_reply_err(req, fs_errno(err));
+        refuse_create(req, err);
     else if (fi->flags & O_EXCL)
         create_exclusive(req, dir.lease, &op, fi);
     else
@@ -444,8 +456,8 @@ static struct handle *handle_of(const struct fuse_file_info *fi)
     return (struct handle *)(uintptr_t)fi->fh;
 }
 
-/* Fails at once if the lease has ended. The commit would fail as well, but shells ignore errors of
- * close(2). */
+/* Fails at once if the lease has ended, or the content that is being changed is gone. The commit would
+ * fail as well, but shells ignore errors of close(2). */
 static void keys_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, off_t off, struct fuse_file_info *fi)
 {
     struct handle *h = handle_of(fi);
@@ -453,6 +465,8 @@ static void keys_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t
     int err = leases__by_id(fs_of(req), h->in->lease, &l);
 
     assert(h->in->lease);
+    if (!err && !draft_is_new_content(&h->draft) && key_name_is_deleted(h))
+        err = QE_STALE;
     if (err) {
         draft_write_failed(h, err);
         fuse_reply_err(req, fs_errno(err));
