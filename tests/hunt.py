@@ -64,6 +64,7 @@ RISKS = (
     "cluster/(linear|serializable|leases|locks)-timed",
     "cluster/lockstorm",
     "fault/gray",
+    "jobs/events",
 )
 
 # These tests are few and slow, and see what no other test does. One job is theirs, by turns.

@@ -1,0 +1,8 @@
+# The README's jobs as a script sees them: by exit status, and by what was really stored.
+if(TARGET quorumfs)
+    foreach(subject close events keys reads whole)
+        qfs_bats_test(jobs/${subject} ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats jobs 3600)
+    endforeach()
+    # Its members have the timeouts of the shipped unit, which are not meant for a starved machine.
+    set_tests_properties(jobs/events PROPERTIES RUN_SERIAL ON)
+endif()

@@ -1,0 +1,145 @@
+#!/usr/bin/env bats
+# A close that commits waits for `close-timeout`, also without a leader. Nothing else waits for that.
+# bats file_tags=slow
+load ../lib/harness
+load ../lib/cluster
+load ../lib/linger
+
+setup_file() {
+    export PATIENT=(--session-ttl 1h) QUORUMFS_CLOSE_TIMEOUT=10m
+    cluster_file 2
+    allow_log 'commit of .* failed|majority|2 voters'
+    export QUORUMFS_TIMEOUT=3s
+    on 1 restart HUP
+}
+
+teardown_file() { cluster_file_end; }
+
+setup() {
+    enter_cluster_test
+    F=$M1/$T
+    wait_until 30 write_on 1 "$T" old
+    actor_start A setsid
+}
+
+teardown() {
+    actors_end
+    leave_cluster_test
+}
+
+lose_majority() { member_pause 2 && becomes leader 0 said_by 1 leader; }
+regain_majority() { member_resume 2 && wait_all_follow; }
+is_stored() { wait_until 30 file_is 2 "$T" "$1"; }
+
+# begin_close ACTOR: of a new content, when it is known that there is no leader.
+begin_close() {
+    "$1" open 3 "$F" wt
+    "$1" write 3 new
+    lose_majority
+    actor_begin "$1" close 3
+    waits "${ACTOR_PID[$1]}"
+}
+
+# The close of a process that exits returns after `timeout`, which shows that this has passed.
+@test "a close outlasts timeout, while an exit and other calls do not" {
+    actor_start B setsid
+    B open 3 "$F.exit" wct
+    B write 3 last
+    begin_close A
+    fails_with 'timed out' mkdir "$F.d"
+    B exit
+    actor_waits A
+    regain_majority
+    actor_end A
+    is_stored new
+    wait_until 30 file_is 2 "$T.exit" last
+}
+
+@test "its caller can be killed, and an fsync does not take the write for stored" {
+    actor_start B setsid
+    B open 3 "$F" r
+    begin_close A
+    actor_signal A TERM
+    B fails ETIMEDOUT fsync 3
+    regain_majority
+    is_stored new
+}
+
+@test "a script's handler of SIGTERM gets its turn" {
+    mkfifo "$QFS_ROOT/go"
+    setsid bash -c "trap 'exit 7' TERM; { echo new; touch $QFS_ROOT/wrote; read <$QFS_ROOT/go; } >$F" 3>&- &
+    local script=$! status=0
+    wait_until 30 test -e "$QFS_ROOT/wrote"
+    lose_majority
+    echo >"$QFS_ROOT/go"
+    waits $script
+    kill $script
+    wait_until 30 has_ended $script
+    wait $script || status=$?
+    same status $status 7
+    regain_majority
+    is_stored new
+}
+
+@test "behind it, an fsync fails in time, and a second close can be killed" {
+    A open 3 "$F" wt
+    actor_fork A B
+    A write 3 new
+    lose_majority
+    actor_begin A close 3
+    waits "${ACTOR_PID[A]}"
+    B fails ETIMEDOUT fsync 3
+    actor_begin B close 3
+    waits "${ACTOR_PID[B]}"
+    actor_signal B KILL
+}
+
+@test "a commit for which no close waits is stored too, and keeps nobody from the status" {
+    A open 3 "$F.new" wct
+    actor_fork A B
+    A close 3
+    B write 3 late
+    lose_majority
+    actor_signal B KILL
+    within 30 cat "$M1/.quorum/status"
+    regain_majority
+    wait_until 30 file_is 2 "$T.new" late
+}
+
+@test "a write under a lock waits only for timeout, so that it cannot overwrite the next holder's" {
+    A open 9 "$F.lock" wc
+    A flock 9 x
+    begin_close A
+    actor_end A ETIMEDOUT
+    regain_majority
+    wait_until 30 write_on 1 "$T.later" x
+    is_stored old
+}
+
+@test "it holds up no restart, and sync reports the loss" {
+    begin_close A
+    on 1 away HUP
+    actor_end A ETIMEDOUT
+    member_resume 2
+    on 1 back
+    wait_until 30 file_is 1 "$T" old
+    fails_with 'timed out' sync "$F"
+}
+
+@test "it holds up no stop" {
+    begin_close A
+    within 30 "$QUORUMFS" stop "$M1"
+    actor_end A ETIMEDOUT
+    on 1 daemon_gone
+}
+
+@test "it fails when close-timeout has passed" {
+    local began
+    on 1 restart HUP --close-timeout 4s
+    wait_until 30 write_on 1 "$T" old
+    A open 3 "$F" wt
+    lose_majority
+    began=$(date +%s%N)
+    A fails ETIMEDOUT close 3
+    (($(ms_since "$began") >= 4000))
+}

@@ -1,0 +1,207 @@
+#!/usr/bin/env bats
+# The README's jobs through routine events, with the settings of the shipped unit. A flush takes
+# 10 ms, so that most events meet a close. The result is a table of jobs by events.
+# shellcheck disable=SC2034 # the libraries use these variables
+load ../lib/harness
+load ../lib/cluster
+load ../lib/netns
+load ../lib/linger
+load ../fault/cluster/sick
+load jobs
+
+use_settings_of_unit() {
+    local unit=$BATS_TEST_DIRNAME/../../examples/systemd/quorumfs@.service
+    unset QUORUMFS_TIMEOUT
+    QUORUMFS_LINGER=$(grep -oP '^ExecStart=.*linger=\K\w+' "$unit")
+    export "$(sed -n 's/^Environment=//p' "$unit")"
+}
+
+setup_file() {
+    PATIENT=()
+    netns_file 4
+    sick_root
+    use_settings_of_unit
+    slow_disks
+    sick_cluster
+    for n in 1 2 3; do disk_is "$n" 10; done
+    touch "$QFS_ROOT/table"
+}
+
+teardown_file() {
+    print_table >&3
+    for n in 1 2 3; do ! member_runs "$n" || kill "$(on "$n" keeper)"; done
+    BATS_TEST_COMPLETED=1 sick_end
+    netns_file_end
+}
+
+setup() {
+    use_settings_of_unit
+    enter_cluster_test
+}
+
+teardown() {
+    jobs_kill 1 2 3
+    for n in 1 2 3; do plug "$n"; done
+    leave_cluster_test
+}
+
+# ---- The events ----
+
+a_follower() { others "$(wait_leader)" | head -1; }
+
+# change_quiet_file N: on another machine than that one.
+change_quiet_file() { wait_until 30 write_on $(($1 % 3 + 1)) "$T/quiet" "$EPOCHREALTIME"; }
+
+# A leader that was a follower within the last two seconds would not meet the case.
+handovers() {
+    local i old
+    for ((i = 0; i < $1; i++)); do
+        old=$(wait_leader)
+        nap 2.1
+        hand_over $((old % 3 + 1))
+        change_quiet_file "$old"
+        wait_all_follow
+    done
+}
+
+restart_daemon() { # restart_daemon N HUP|KILL
+    [ "$2" = HUP ] || echo >>"$OUT/crash.$1"
+    on "$1" away "$2"
+    change_quiet_file "$1"
+    on "$1" back
+    within 60 "$QUORUMFS" status "$QFS_ROOT/m$1" --wait >/dev/null
+    jobs_go_on
+}
+
+restarts() { # restarts HUP|KILL
+    for _ in $(seq "$(rounds_of 1 5)"); do
+        restart_daemon "$(wait_leader)" "$1"
+        restart_daemon "$(a_follower)" "$1"
+    done
+}
+
+# cuts COUNT SECONDS: of the leader and of a follower, by turns.
+cuts() {
+    local i n writer
+    for ((i = 0; i < $1; i++)); do
+        if ((i % 2)); then n=$(a_follower); else n=$(wait_leader); fi
+        unplug "$n"
+        change_quiet_file "$n" 3>&- &
+        writer=$!
+        nap "$2"
+        plug "$n"
+        wait "$writer"
+        wait_all_follow
+        jobs_go_on
+    done
+}
+
+# ---- All jobs ----
+
+# bats test_tags=slow
+@test "a handover fails no call" {
+    jobs_start
+    handovers "$(rounds_of 3 20)"
+    jobs_judge handover
+    no_call_has_failed 1 2 3
+}
+
+# bats test_tags=slow
+@test "a restart of a daemon" {
+    jobs_start
+    restarts HUP
+    jobs_judge restart
+}
+
+# bats test_tags=slow
+@test "a crash of a daemon" {
+    jobs_start
+    restarts KILL
+    jobs_judge crash
+}
+
+# The new release is a copy of this one. cluster/rolling begins with an earlier release.
+# bats test_tags=slow
+@test "a rolling upgrade" {
+    cp "$QUORUMFS" "$QFS_ROOT/bin/quorumfs"
+    jobs_start
+    for n in 1 2 3; do QUORUMFS=$QFS_ROOT/bin/quorumfs restart_daemon "$n" HUP; done
+    jobs_judge 'rolling upgrade'
+}
+
+# bats test_tags=slow
+@test "the loss of the leader's machine" {
+    local lost processes
+    jobs_start
+    lost=$(wait_leader)
+    processes=("$(on "$lost" keeper)" "$(on "$lost" daemon_pid)")
+    unplug "$lost"
+    jobs_kill "$lost"
+    kill -STOP "${processes[@]}"
+    kill -9 "${processes[@]}"
+    mapfile -t MACHINES < <(others "$lost")
+    change_quiet_file "$lost"
+    wait_until 60 flock -n "$QFS_ROOT/m${MACHINES[0]}/$T/long.$lost" true
+    plug "$lost"
+    machines_start "$lost"
+    jobs_judge 'loss of a machine'
+}
+
+# bats test_tags=slow
+@test "a cut of three seconds" {
+    jobs_start
+    cuts "$(rounds_of 2 10)" 3
+    jobs_judge 'cut of 3 s'
+}
+
+# bats test_tags=slow
+@test "a compaction fails no call" {
+    jobs_start
+    for _ in $(seq "$(rounds_of 2 20)"); do
+        change_quiet_file 1
+        within 60 "$QUORUMFS" compact --mount "$M1" head
+        jobs_go_on
+    done
+    jobs_judge compaction
+    no_call_has_failed 1 2 3
+}
+
+# bats test_tags=slow
+@test "adding and removing a member fails no call" {
+    jobs_start
+    "$QUORUMFS" member add --mount "$M1" -o "$OUT/token"
+    on 4 in_its_network "$QUORUMFS" join "$QFS_ROOT/d4" "$OUT/token"
+    members_start 4
+    within 60 "$QUORUMFS" status "$QFS_ROOT/m4" --wait
+    change_quiet_file 1
+    jobs_go_on
+    member_take_out 4
+    jobs_judge 'member added and removed'
+    no_call_has_failed 1 2 3
+}
+
+# ---- Only echo, through many events ----
+
+# bats test_tags=timed
+@test "no echo is lost or fails in 200 handovers" {
+    jobs_start append
+    handovers 200
+    jobs_judge '200 handovers'
+    no_call_has_failed 1 2 3
+}
+
+# bats test_tags=timed
+@test "no echo is lost in 10 cuts of 30 s" {
+    jobs_start append
+    cuts 10 30
+    jobs_judge '10 cuts of 30 s'
+}
+
+# bats test_tags=timed
+@test "no echo is lost in 30 cuts of 3 s with the default timeouts" {
+    unset QUORUMFS_DEFAULT_CLOSE_TIMEOUT
+    for n in 1 2 3; do on "$n" restart HUP; done
+    jobs_start append
+    cuts 30 3
+    jobs_judge '30 cuts of 3 s, defaults'
+}
