@@ -30,6 +30,7 @@ struct log_io {
     log_io_failed_cb failed;
     struct writer *writer; /* owned; NULL until the log is loaded */
     struct segment_metadata metadata;
+    uint64_t next_term; /* for the next write of the metadata */
     uv_async_t wake;
     uv_timer_t timer;
     uv_work_t first_work;
@@ -253,25 +254,25 @@ static int io_load(struct raft_io *io, raft_term *term, raft_id *vote,
 
 /* ---- Requests ---- */
 
-static int write_vote(struct log_io *l, uint64_t term, uint64_t vote)
-{
-    struct buf why = {0};
-    const int rv = explain(l->io, log_files_vote(l->dir, &l->metadata, term, vote, &why), &why);
-
-    buf_fini(&why);
-    return rv;
-}
-
 static int io_set_term(struct raft_io *io, raft_term term)
 {
-    return write_vote(io->impl, term, 0);
+    struct log_io *l = io->impl;
+
+    l->next_term = term;
+    return 0;
 }
 
 static int io_set_vote(struct raft_io *io, raft_id id)
 {
     struct log_io *l = io->impl;
+    struct buf why = {0};
+    int rv;
 
-    return write_vote(l, l->metadata.term, id);
+    invariant(l->next_term >= l->metadata.term);
+    rv = explain(io, log_files_vote(l->dir, &l->metadata, l->next_term, id, &why), &why);
+    buf_fini(&why);
+    uv_update_time(l->loop); /* the flush may have taken seconds */
+    return rv;
 }
 
 static int submit(struct log_io *l, struct request *r)

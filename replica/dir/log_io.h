@@ -1,5 +1,8 @@
 /* log_io: libraft's `struct raft_io` on top of writer.h, with its clock and its timer. network.c
- * adds the messages. All of it belongs to the raft loop. */
+ * adds the messages. All of it belongs to the raft loop.
+ *
+ * Unlike libraft's, `set_term` writes nothing. `set_vote` has to follow, and writes both with one
+ * flush. */
 #ifndef QFS_REPLICA_LOG_IO_H
 #define QFS_REPLICA_LOG_IO_H
 

@@ -32,6 +32,8 @@ static void route(struct guard *g, const struct raft_message *m)
         guard__leader_send(g, m);
     else if (m->type == RAFT_REQUEST_VOTE_RESULT)
         guard__send_vote(g, *m);
+    else if (m->type == RAFT_APPEND_ENTRIES_RESULT)
+        guard__send_result(g, m);
     else
         guard__send(g, *m);
 }

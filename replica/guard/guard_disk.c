@@ -24,25 +24,31 @@ void guard_disk_failed(struct raft_io *io, const char *what, int status)
     guard__fail(io->data, what, status);
 }
 
-/* libraft's flags report a new term with each vote, also with a repeated one. Writing a term erases
- * the vote on the disk, so only real changes are written. */
+/* Both calls together are one write: see log_io.h. */
+int guard__write_vote(struct guard *g, raft_term term, raft_id vote)
+{
+    const int rv = g->io->set_term(g->io, term);
+
+    g->stored_term = term;
+    g->stored_vote = vote;
+    return rv ? rv : g->io->set_vote(g->io, vote);
+}
+
+/* libraft's flags report a new term with each vote, also with a repeated one. The loop waits for
+ * this write, so only real changes are written. */
 void guard__store_vote(struct guard *g)
 {
+    const bool is_new_term = g->stored_term != guard_term(g);
+    const raft_time begun = now_ms(g);
     int rv;
 
-    if (g->stored_term != guard_term(g)) {
-        g->stored_term = guard_term(g);
-        g->stored_vote = 0;
-        rv = g->io->set_term(g->io, g->stored_term);
-        if (rv)
-            guard__fail(g, "writing the term", rv);
-    }
-    if (!g->failed && g->stored_vote != raft_voted_for(g->raft)) {
-        g->stored_vote = raft_voted_for(g->raft);
-        rv = g->io->set_vote(g->io, g->stored_vote);
-        if (rv)
-            guard__fail(g, "writing the vote", rv);
-    }
+    if (!is_new_term && g->stored_vote == raft_voted_for(g->raft))
+        return;
+    rv = guard__write_vote(g, guard_term(g), raft_voted_for(g->raft));
+    if (rv)
+        guard__fail(g, is_new_term ? "writing the term" : "writing the vote", rv);
+    else
+        guard__elect_stored(g, now_ms(g) - begun);
 }
 
 /* The end of a write says nothing about entries that have taken the place of its own. That holds

@@ -136,8 +136,35 @@ void guard_member_gone(struct guard *g, raft_id id)
     stand_in(g, (raft_time)g->io->random(g->io, 0, (int)g->raft->heartbeat_timeout * GONE_TICKS));
 }
 
-/* A follower that abstains gets no tick. So it stands as soon as it may, and not a timeout later.
- */
+/* Nothing was sent or heard during the write, so that time does not count for the election timer.
+ * A candidate waits as long again, since its voters have to make the same write. */
+void guard__elect_stored(struct guard *g, raft_time took)
+{
+    struct raft *r = g->raft;
+
+    if (!rule(g, GUARD_SLOW_VOTE) || leads(g))
+        return;
+    r->election_timer_start += took;
+    if (r->state == RAFT_CANDIDATE)
+        r->candidate_state.randomized_election_timeout += (unsigned)MIN(took, VOTE_WRITE_MAX_MS);
+}
+
+/* After a lost election libraft begins the next term without a pre-vote, and keeps a handover's
+ * permission to depose a leader. A member with a slow disk would depose one after the other. The
+ * tick that follows forgets the votes of the lost election. */
+static void retry_with_pre_vote(struct guard *g)
+{
+    struct raft *r = g->raft;
+
+    if (!rule(g, GUARD_RETRY) || r->state != RAFT_CANDIDATE ||
+        now_ms(g) < r->election_timer_start + r->candidate_state.randomized_election_timeout)
+        return;
+    r->candidate_state.in_pre_vote = true;
+    r->candidate_state.disrupt_leader = false;
+}
+
+/* A follower that abstains, or is writing entries, gets no tick. So it stands as soon as it may,
+ * and not a timeout later. */
 void guard__elect_tick(struct guard *g)
 {
     struct raft *r = g->raft;
@@ -149,8 +176,9 @@ void guard__elect_tick(struct guard *g)
         r->election_timer_start = now_ms(g);
     else if (g->defers_lead && !g->hooks.abstains(g->hooks.data))
         stand_in(g, 0);
-    else if (is_follower && abstains(g))
+    else if (is_follower && (abstains(g) || g->writes))
         return;
+    retry_with_pre_vote(g);
     guard__step(g, (struct raft_event){.type = RAFT_TIMEOUT});
     g->defers_lead = g->defers_lead && !leads(g);
 }

@@ -47,13 +47,27 @@ static void trim(struct guard *g, struct raft_message *m)
     ae->prev_log_term = g->marker.at.term;
 }
 
+static bool is_full(const struct guard *g)
+{
+    return rule(g, GUARD_FULL) && g->hooks.full && g->hooks.full(g->hooks.data);
+}
+
 /* Entries stay in memory until they are applied, and a leader does not wait for a slow follower.
  * What is left of the message is a heartbeat, and the leader will send the entries again. */
 static void drop_entries_if_full(struct guard *g, struct raft_message *m)
 {
-    if (rule(g, GUARD_FULL) && m->append_entries.n_entries > 0 && g->hooks.full &&
-        g->hooks.full(g->hooks.data))
+    if (m->append_entries.n_entries > 0 && is_full(g))
         guard_free_message(m);
+}
+
+/* A refusal makes the leader send the dropped entries again, so it waits until we can take them.
+ * Meanwhile the leader fills its window once, and then sends only heartbeats. */
+void guard__send_result(struct guard *g, const struct raft_message *m)
+{
+    if (rule(g, GUARD_BACKPRESSURE) && m->append_entries_result.rejected && is_full(g))
+        send_empty_result(g, m->server_id);
+    else
+        guard__send(g, *m);
 }
 
 /* If the leader's commit index is above ours, libraft takes the end of the message instead, even

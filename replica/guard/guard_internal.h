@@ -6,6 +6,10 @@
 #include "replica/guard/guard.h"
 #include "store/base/err.h"
 
+/* An election allows for so long a write of a term and a vote. With flushes of a second, that is
+ * the write itself and an append before it, which can take two. */
+enum { VOTE_WRITE_MAX_MS = 3000 };
+
 static inline bool rule(const struct guard *g, enum guard_rule r)
 {
     return !(g->off & (unsigned)r);
@@ -42,6 +46,7 @@ void guard__receive_cb(struct raft_io *io, struct raft_message *m);
 int guard__checked_step(struct raft *raft, struct raft_event *event, struct raft_update *update);
 
 /* guard_disk.c */
+int guard__write_vote(struct guard *g, raft_term term, raft_id vote);
 void guard__store_vote(struct guard *g);
 void guard__store_entries(struct guard *g, uint64_t first, const struct raft_entry *entries,
                           unsigned n);
@@ -53,6 +58,7 @@ bool guard__send(struct guard *g, struct raft_message m);
 
 /* guard_follower.c */
 void guard__receive_entries(struct guard *g, struct raft_message *m);
+void guard__send_result(struct guard *g, const struct raft_message *m);
 bool guard__accept_leader(struct guard *g, struct raft_message *m, raft_term term);
 
 /* guard_leader.c */
@@ -68,6 +74,7 @@ void guard__elect_start(struct guard *g);
 void guard__receive_vote_request(struct guard *g, struct raft_message *m);
 void guard__receive_vote(struct guard *g, struct raft_message *m);
 void guard__send_vote(struct guard *g, struct raft_message m);
+void guard__elect_stored(struct guard *g, raft_time took); /* the term and the vote */
 void guard__elect_tick(struct guard *g);
 void guard__elect_finish(struct guard *g);
 

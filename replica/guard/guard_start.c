@@ -176,8 +176,7 @@ static int prepare_sole_voter(struct guard *g)
     raft_configuration_close(&conf);
     if (!is_sole || !rule(g, GUARD_NEW_TERM))
         return 0;
-    g->stored_vote = 0;
-    rv = g->io->set_term(g->io, ++g->stored_term);
+    rv = guard__write_vote(g, g->stored_term + 1, 0);
     if (rv)
         buf_printf(&g->why, "cannot write the term to \"raft\": %s",
                    g->io->errmsg[0] ? g->io->errmsg : raft_strerror(rv));

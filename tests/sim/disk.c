@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "sim.h"
 
@@ -160,6 +161,24 @@ int disk_append(struct member *m, struct raft_io_append *req, const struct raft_
     return 0;
 }
 
+/* The member waits for this write, and its messages leave afterwards. A slow disk first ends the write that is under way. */
+int disk_vote(struct member *m, uint64_t vote)
+{
+    struct disk *d = &m->disk;
+    const uint64_t free_at = d->start_at > world.now ? d->start_at : d->busy_until;
+
+    if (d->fail_meta)
+        return RAFT_IOERR;
+    d->term = d->next_term;
+    d->vote = vote;
+    d->voted_at = MAX(d->voted_at, world.now);
+    if (d->delay)
+        d->voted_at = MAX(d->voted_at, free_at);
+    d->voted_at += d->delay + world.knobs.vote;
+    m->paused_until = MAX(m->paused_until, d->voted_at);
+    return 0;
+}
+
 int disk_truncate(struct member *m, uint64_t index)
 {
     struct disk_op *op;
@@ -239,7 +258,7 @@ void disk_crash(struct member *m)
     if (d->put && world_chance(500))
         crash_put(d, d->put);
     d->head = d->tail = d->put = NULL;
-    d->start_at = d->busy_until = 0;
+    d->start_at = d->busy_until = d->voted_at = 0;
     d->failed = d->fail_append = d->fail_meta = false;
 }
 

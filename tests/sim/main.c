@@ -44,6 +44,7 @@ static void draw_knobs(void)
     k->net_max = k->net_min * world_between(1, 4);
     k->disk_min = disk[world_random(4)];
     k->disk_max = k->disk_min * world_between(1, 6);
+    k->vote = k->disk_min;
     k->spike_permille = (unsigned)world_random(60);
     k->trouble = world_between(30 * MS, 400 * MS);
     k->inflight = pipelined ? (unsigned)world_between(2, 8) : 1;

@@ -58,25 +58,13 @@ static int io_start(struct raft_io *io, unsigned msecs, raft_io_tick_cb tick, ra
 
 static int io_set_term(struct raft_io *io, raft_term term)
 {
-    struct disk *d = &member_of(io)->disk;
-
-    if (d->fail_meta)
-        return RAFT_IOERR;
-    if (d->delay) /* libraft waits for this write */
-        member_of(io)->paused_until = world.now + d->delay;
-    d->term = term;
-    d->vote = 0;
+    member_of(io)->disk.next_term = term;
     return 0;
 }
 
 static int io_set_vote(struct raft_io *io, raft_id id)
 {
-    struct disk *d = &member_of(io)->disk;
-
-    if (d->fail_meta)
-        return RAFT_IOERR;
-    d->vote = id;
-    return 0;
+    return disk_vote(member_of(io), id);
 }
 
 static int io_send(struct raft_io *io, struct raft_io_send *req, const struct raft_message *message, raft_io_send_cb cb)
@@ -102,8 +90,9 @@ static int io_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io
 
 static raft_time io_time(struct raft_io *io)
 {
-    (void)io;
-    return world.now / MS;
+    const uint64_t voted_at = member_of(io)->disk.voted_at; /* the event that waits for that write ends only then */
+
+    return (voted_at > world.now ? voted_at : world.now) / MS;
 }
 
 static int io_random(struct raft_io *io, int min, int max)

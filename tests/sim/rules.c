@@ -710,13 +710,54 @@ static bool who_is_full_takes_no_entries(void)
     run(50 * MS);
     if (guard_stored(m->guard) != 1 || last_sent(RAFT_APPEND_ENTRIES_RESULT)->append_entries_result.last_log_index != 1)
         return false;
+    m->guard->hooks.full = NULL;
     receive_entries(2, 2, 2, 2, 2, 1);
     if (last_sent(RAFT_APPEND_ENTRIES_RESULT)->append_entries_result.rejected != 2)
         return false;
-    m->guard->hooks.full = NULL;
     receive_entries(2, 2, 1, 1, 2, 1);
     run(50 * MS);
     return guard_stored(m->guard) == 2 && last_sent(RAFT_APPEND_ENTRIES_RESULT)->append_entries_result.last_log_index == 2;
+}
+
+/* A refusal would bring the same entries again. */
+static bool who_is_full_asks_for_nothing(void)
+{
+    const struct raft_append_entries_result *result;
+
+    begin(1, 3, 1, NULL, 0);
+    m->guard->hooks.full = too_much;
+    receive_entries(2, 2, 1, 1, 2, 1);
+    receive_entries(2, 2, 2, 2, 0, 1);
+    result = &last_sent(RAFT_APPEND_ENTRIES_RESULT)->append_entries_result;
+    return result->rejected == 0 && result->last_log_index == 0;
+}
+
+static void take_over_in_term_3(void)
+{
+    receive_entries(2, 2, 1, 1, 0, 1);
+    receive((struct raft_message){.type = RAFT_TIMEOUT_NOW, .timeout_now = {.term = 2, .last_log_index = 1, .last_log_term = 1}}, 2);
+}
+
+/* Its own write and that of the voter each take longer than any election timeout. */
+static bool candidates_wait_for_slow_voters(void)
+{
+    begin(2, 3, 1, NULL, 0);
+    m->disk.delay = 3 * ELECTION_MS * MS;
+    take_over_in_term_3();
+    run(2 * m->disk.delay);
+    receive_vote(3, 3, false);
+    return raft_state(m->raft) == RAFT_LEADER;
+}
+
+static bool a_lost_election_is_followed_by_a_pre_vote(void)
+{
+    const struct raft_request_vote *request;
+
+    begin(2, 3, 1, NULL, 0);
+    take_over_in_term_3();
+    run(5 * ELECTION_MS * MS);
+    request = &last_sent(RAFT_REQUEST_VOTE)->request_vote;
+    return guard_term(m->guard) == 3 && request->pre_vote && !request->disrupt_leader;
 }
 
 /* A follower has committed entry 2 and begins a marker. Its entry 3 was never committed. After `us` the next
@@ -960,6 +1001,9 @@ static const struct {
     {"an_old_copy_gets_the_first_marker", 0, an_old_copy_gets_the_first_marker},
     {"entries_below_the_marker_are_known", GUARD_TRIM, entries_below_the_marker_are_known},
     {"who_is_full_takes_no_entries", GUARD_FULL, who_is_full_takes_no_entries},
+    {"who_is_full_asks_for_nothing", GUARD_BACKPRESSURE, who_is_full_asks_for_nothing},
+    {"candidates_wait_for_slow_voters", GUARD_SLOW_VOTE, candidates_wait_for_slow_voters},
+    {"a_lost_election_is_followed_by_a_pre_vote", GUARD_RETRY, a_lost_election_is_followed_by_a_pre_vote},
     {"markers_meet_truncations_and_installs", 0, markers_meet_truncations_and_installs},
     {"long_messages_are_heartbeats", 0, long_messages_are_heartbeats},
     {"long_messages_are_answers", 0, long_messages_are_answers},

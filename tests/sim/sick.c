@@ -95,6 +95,47 @@ static void all_disks_slow(void)
         voters[i]->disk.delay = 0;
 }
 
+/* An election takes two writes in a row, and the first commit one more. The rest of the time
+ * allows for a split vote. */
+static void leader_dies_on_slow_disks(void)
+{
+    const uint64_t flush_ms = world_between(500, 1000);
+    struct member *old = voters[0];
+
+    let_lead(old);
+    for (unsigned i = 0; i < world.opt.members; i++)
+        voters[i]->disk.delay = US(flush_ms);
+    member_crash(old, "all disks are slow");
+    WITHIN(4000 + 6 * flush_ms, member_leader() && guard_settled(member_leader()->guard));
+    for (unsigned i = 0; i < world.opt.members; i++)
+        voters[i]->disk.delay = 0;
+    member_start(old);
+    play_run(US(2 * flush_ms));
+}
+
+static void leader_restarts_beside_slow_disk(void)
+{
+    struct member *sick = voters[0], *old = voters[1], *sound = voters[2];
+    struct writer *writer;
+
+    let_lead(old);
+    await_writable(sound);
+    sick->disk.delay = world_between(US(700), US(1000));
+    writer = play_writer(sound, 1);
+    play_writes(writer, 3);
+    lives_stop(old);
+    WITHIN(SETTLE_MS, raft_state(old->raft) != RAFT_LEADER);
+    play_run(US(30));
+    member_crash(old, "a restart");
+    if (world.opt.members == 3) /* the majority needs the slow member meanwhile */
+        play_run(world_between(US(100), US(5000)));
+    member_start(old);
+    play_writes(writer, 3);
+    play_writer_end(writer, sound);
+    sick->disk.delay = 0;
+    WITHIN(SETTLE_MS, !sick->disk.head && sick->paused_until < world.now);
+}
+
 /* ---- Replacing a member ---- */
 
 static void crash_and_start(struct member *none, void *member)
@@ -473,6 +514,8 @@ static const struct fault {
     {two_wrong_clocks_start_first, 5, false},
     {two_histories, 3, true},
     {one_voter_with_standbys, 0, true},
+    {leader_dies_on_slow_disks, 0, false},
+    {leader_restarts_beside_slow_disk, 0, false},
 };
 enum { N_FAULTS = sizeof faults / sizeof *faults };
 
@@ -484,6 +527,7 @@ void sick_history(void)
     play_begin(n ? n : 3 + 2 * (unsigned)world_random(2));
     world.knobs.net_max = world_between(300, US(5));
     world.knobs.disk_max = world_between(200, US(10));
+    world.knobs.vote = world.knobs.disk_max;
     world.knobs.marker_bytes = world_chance(500) ? world_between(2000, 12000) : 0;
     for (int played = 0; played < FAULTS; fault = &faults[world_random(N_FAULTS)]) {
         if (fault->members && fault->members != world.opt.members)

@@ -37,6 +37,7 @@ struct options {
 struct knobs { /* what the seed makes of this history; times in us */
     uint64_t net_min, net_max;     /* one way */
     uint64_t disk_min, disk_max;   /* of a write */
+    uint64_t vote;                 /* of a write of term and vote */
     unsigned spike_permille;       /* messages that are late */
     uint64_t trouble;              /* mean time between troubles */
     unsigned inflight;             /* entries that a client has under way */
@@ -107,7 +108,8 @@ struct disk {
     /* What it takes with it. */
     struct disk_op *head, *tail;   /* in order */
     struct disk_op *put;           /* a marker being written beside them */
-    uint64_t next_index;
+    uint64_t next_index, next_term;
+    uint64_t voted_at;             /* when the newest write of term and vote ends */
     uint64_t start_at, busy_until; /* of the newest write */
     bool failed;                   /* a write has failed */
     /* Trouble. */
@@ -120,6 +122,7 @@ void disk_crash(struct member *m);
 int disk_load(struct member *m, raft_term *term, raft_id *vote, struct raft_snapshot **snapshot, raft_index *start,
               struct raft_entry **entries, size_t *n);
 int disk_append(struct member *m, struct raft_io_append *req, const struct raft_entry *entries, unsigned n, raft_io_append_cb cb);
+int disk_vote(struct member *m, uint64_t vote); /* with next_term */
 int disk_truncate(struct member *m, uint64_t index);
 int disk_put(struct member *m, unsigned trailing, struct raft_io_snapshot_put *req, const struct raft_snapshot *s,
              raft_io_snapshot_put_cb cb);
