@@ -122,6 +122,7 @@ add_library(qfs_replica STATIC
     quorum/inbox.c
     quorum/intake.c
     quorum/known.c
+    quorum/lag.c
     quorum/mend.c
     quorum/progress.c
     quorum/replace.c

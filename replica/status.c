@@ -225,7 +225,7 @@ static const char *state_of(struct replica *r, const struct member_row *row, con
         return "leaving";
     if (!is_connected(r, row->id))
         return "unreachable";
-    return m->installing ? "installing" : m->lacked > APPLIER_STRIDE ? "behind" : "ok";
+    return m->installing ? "installing" : m->is_behind ? "behind" : "ok";
 }
 
 /* A newcomer has no configuration of raft until the leader reaches it: it goes by the table. */
@@ -236,6 +236,13 @@ static const char *role_of(struct replica *r, const struct member_row *row, cons
     return m->role == RAFT_VOTER ? "voter" : m->role == RAFT_STANDBY ? "standby" : "joining";
 }
 
+/* The leader's reports wait behind its entries, which still arrive. */
+static bool is_leader_on_slow_link(struct replica *r, const struct standing_member *m)
+{
+    return m->id == atomic_load(&r->leader) && m->calls && m->reached && !atomic_load(&r->submit.leaderless) &&
+           standing_committed(r) > atomic_load(&r->last_index);
+}
+
 /* A connection in one direction only is what a firewall makes. */
 static void say_why(struct replica *r, const struct standing_member *m, char *out, size_t size)
 {
@@ -243,6 +250,8 @@ static void say_why(struct replica *r, const struct standing_member *m, char *ou
         snprintf(out, size, "this member is blocked itself, so it hears nobody");
     else if (!is_heard(m) && !m->refused && progress_of(r, m->id).is_stalled)
         snprintf(out, size, "%s%sits disk was slow or hung when it was last heard", m->said, *m->said ? "; " : "");
+    else if (!is_heard(m) && is_leader_on_slow_link(r, m))
+        snprintf(out, size, "its messages arrive late: the network to this member is too slow");
     else if (m->calls && m->reached && m->heard_ns && !is_heard(m))
         snprintf(out, size, "it is connected, but silent: its process is stopped, or its disk hangs");
     else if (m->calls && !m->reached && !m->refused && *m->said)
@@ -295,7 +304,7 @@ int replica_members(struct replica *r, struct replica_member **out, size_t *n)
 {
     struct replica_member *all;
     struct member_row *rows;
-    uint64_t commit = atomic_load(&r->commit);
+    uint64_t commit = standing_committed(r);
     int64_t next;
     int err = member_table_copy(&r->members, &rows, n, &next);
 
@@ -321,7 +330,8 @@ int replica_members(struct replica *r, struct replica_member **out, size_t *n)
         all[i].can = rows[i].id == r->id.member_id ? STORE_LEVEL : (int)m.can;
         say_why(r, &m, all[i].why, sizeof all[i].why);
         all[i].state = state_of(r, &rows[i], &m);
-        all[i].carries = is_connected(r, rows[i].id) && !m.installing && !m.unable && !is_cut_from_lower_voter(r, &m, rows, i);
+        all[i].carries = is_connected(r, rows[i].id) && !m.installing && !m.unable && !m.is_behind &&
+                         !is_cut_from_lower_voter(r, &m, rows, i);
         all[i].awaits_vote = rows[i].role == STORE_MEMBER_VOTER && strcmp(all[i].role, "voter") != 0;
         if (is_connected(r, rows[i].id))
             say_warnings(r, &m, all[i].warnings, sizeof all[i].warnings);

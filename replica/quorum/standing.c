@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/utsname.h>
 
 #include "replica/member.h"
@@ -190,14 +191,48 @@ static void own_about(struct replica_about *about)
     take_about(about, uname(&machine) ? "" : machine.nodename, QFS_VERSION);
 }
 
-/* The member is at `applied` now. */
-static void hear(struct replica *r, struct standing_member *m, uint64_t applied)
+static bool is_heard(const struct standing_member *m, int64_t now_ns)
 {
-    const uint64_t commit = atomic_load(&r->commit);
+    return m->heard_ns && now_ns - m->heard_ns <= STANDING_SILENT_MS * MS;
+}
 
-    m->applied = applied;
-    m->lacked = commit > applied ? commit - applied : 0;
-    m->heard_ns = clock_boottime_ns();
+/* A follower's own commit index ends with its log, so it also goes by what the others have applied.
+ * Members report once a period, so a shorter lag cannot be measured. */
+static void measure_lag(struct replica *r, int64_t now_ns)
+{
+    struct standing *s = &r->standing;
+    uint64_t committed = atomic_load(&r->commit);
+
+    for (const struct standing_member *m = s->members; m < s->members + s->n; m++)
+        if (m->role >= 0 && m->calls && !m->damaged && raft_state(&r->raft) != RAFT_LEADER)
+            committed = MAX(committed, m->applied);
+    lag_note(&s->lag, committed, now_ns, MAX(r->opt.timeout_ms, STANDING_PERIOD_MS) * MS);
+    s->missed = MIN(s->missed, committed);
+}
+
+/* After a start or a partition we cannot tell how old the entries are that we lack. So we are
+ * behind until we have them. */
+static void take_position(struct replica *r, struct standing_member *m, const Qfs__Standing *said)
+{
+    const int64_t now_ns = clock_boottime_ns();
+    struct standing *s = &r->standing;
+
+    if (!is_heard(m, now_ns) && said->applied > atomic_load(&r->commit))
+        s->missed = MAX(s->missed, said->applied);
+    m->applied = said->applied;
+    m->is_behind = said->behind || said->applied < s->lag.overdue;
+    m->heard_ns = now_ns;
+    measure_lag(r, now_ns);
+}
+
+uint64_t standing_committed(struct replica *r)
+{
+    uint64_t committed = atomic_load(&r->commit);
+
+    pthread_mutex_lock(&r->standing.lock);
+    committed = MAX(committed, r->standing.lag.committed);
+    pthread_mutex_unlock(&r->standing.lock);
+    return committed;
 }
 
 static bool is_unable(struct replica *r)
@@ -227,7 +262,7 @@ unsigned standing_peers(struct replica *r, struct standing_peer out[GUARD_MEMBER
 
     pthread_mutex_lock(&s->lock);
     for (const struct standing_member *m = s->members; m < s->members + s->n; m++)
-        if (m->id != r->id.member_id && m->reached && m->heard_ns && now_ns - m->heard_ns <= STANDING_SILENT_MS * MS)
+        if (m->id != r->id.member_id && m->reached && is_heard(m, now_ns))
             out[n++] = (struct standing_peer){m->id, m->role == RAFT_VOTER, m->installing, m->unable, m->damaged, m->rewrite, m->room};
     pthread_mutex_unlock(&s->lock);
     return n;
@@ -243,14 +278,18 @@ void standing_tell_rewrite(struct replica *r, enum standing_rewrite rewrite)
 bool standing_get(struct replica *r, uint32_t id, struct standing_member *out)
 {
     struct standing_member *m;
+    uint64_t overdue;
 
     pthread_mutex_lock(&r->standing.lock);
+    overdue = MAX(r->standing.lag.overdue, r->standing.missed);
     m = find(&r->standing, id);
     if (m)
         *out = *m;
     pthread_mutex_unlock(&r->standing.lock);
     if (m && id == r->id.member_id) {
-        hear(r, out, replica_reached(r));
+        out->applied = replica_reached(r);
+        out->is_behind = out->applied < overdue;
+        out->heard_ns = clock_boottime_ns();
         own_about(&out->about);
         out->installing = atomic_load(&r->install.is_needed);
         out->unable = is_unable(r);
@@ -395,7 +434,6 @@ bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
     pthread_mutex_lock(&s->lock);
     member = find_or_add(s, from);
     if (member) {
-        hear(r, member, m->applied);
         member->installing = m->installing;
         member->unable = m->unable;
         member->damaged = m->damaged;
@@ -405,6 +443,7 @@ bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
         has_new_urls = take_urls(member, m);
         has_new_host = take_about(&member->about, m->host, m->release);
         take_connections(r);
+        take_position(r, member, m);
         if (m->damaged) /* it may have given up a wrong state */
             member->points = (struct standing_points){.n = 0};
         for (size_t i = 0; i < m->n_points && i < STANDING_POINTS; i++)
@@ -474,6 +513,7 @@ static void tell(struct replica *r, const uint32_t *ids, unsigned n_ids)
     standing.damaged = mend_is_damaged(r);
     standing.points = list;
     pthread_mutex_lock(&s->lock);
+    standing.behind = standing.applied < s->lag.overdue;
     for (unsigned i = 0; i < s->own.n; i++) {
         const struct standing_point *p = &s->own.list[i];
 
@@ -537,6 +577,9 @@ void standing_tick(struct replica *r, int64_t now_ns)
     struct standing *s = &r->standing;
     uint64_t odd;
 
+    pthread_mutex_lock(&s->lock);
+    measure_lag(r, now_ns);
+    pthread_mutex_unlock(&s->lock);
     if (!atomic_exchange(&s->news, false) && now_ns - s->told_ns < STANDING_PERIOD_MS * MS && !has_other_room(r))
         return;
     s->told_ns = now_ns;

@@ -19,6 +19,7 @@
 #include "replica/apply/disk.h"
 #include "replica/guard/guard.h"
 #include "replica/net/peer.pb-c.h"
+#include "replica/quorum/lag.h"
 #include "replica/replica.h"
 
 struct replica;
@@ -54,7 +55,7 @@ struct standing_member {
     uint32_t id;
     int role;                /* RAFT_*, -1: not in the configuration */
     uint64_t applied;        /* index up to which its store is, as it said; of ourselves as it is */
-    uint64_t lacked;         /* committed entries above `applied` when that was heard */
+    bool is_behind;          /* it then lacked what had been committed more than `timeout` before */
     bool installing;         /* it needs a copy of the database, or is fetching one */
     bool unable;             /* its database is damaged, its disk is full or stalls, or it hears no leader */
     bool damaged;            /* the first of these */
@@ -83,6 +84,8 @@ struct standing {
     struct standing_points own; /* put here by the store thread */
     char urls[REPLICA_URLS_SIZE]; /* replica_tell_urls */
     char diverged[160];      /* "": no; else which index no majority agrees on */
+    struct lag lag;
+    uint64_t missed;         /* up to this index the others have committed while we did not hear them */
 
     /* Raft loop. */
     int64_t told_ns;         /* when we last told the others */
@@ -104,6 +107,7 @@ void standing_up(struct replica *r, uint32_t id);       /* raft loop: there is a
 void standing_down(struct replica *r);                  /* raft loop: a connection has broken */
 bool standing_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m); /* raft loop; false: it is of another kind */
 bool standing_agreed(struct replica *r, struct standing_point *out); /* the newest state that a majority of the voters has too. Any thread */
+uint64_t standing_committed(struct replica *r); /* the highest index that is known to be, here or elsewhere. Any thread */
 void standing_own_urls(struct replica *r, char out[REPLICA_URLS_SIZE]); /* any thread */
 unsigned standing_peers(struct replica *r, struct standing_peer out[GUARD_MEMBERS_MAX]); /* any thread */
 void standing_tell_rewrite(struct replica *r, enum standing_rewrite rewrite); /* the loop */

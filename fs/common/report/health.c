@@ -10,7 +10,7 @@
 
 enum {
     QUOTA_NEARLY_PERCENT = 90, /* `health` warns from here on */
-    BEHIND_ENTRIES = 1000,     /* a reader that lacks more is behind, as a member is */
+    BEHIND_ENTRIES = 1000,     /* a reader that lacks more is behind */
 };
 
 struct facts {
@@ -57,6 +57,9 @@ static int members_health(const struct facts *f, struct buf *out)
             buf_printf(out, "member %" PRIu32 " needs a copy of the database\n", all[i].id);
         else if (all[i].awaits_vote)
             buf_printf(out, "member %" PRIu32 " does not vote yet\n", all[i].id);
+        else if (!strcmp(all[i].state, "behind"))
+            buf_printf(out, "member %" PRIu32 " is behind: it lacks %" PRIu64 " log entries\n",
+                       all[i].id, all[i].lag);
         for (const char *line = all[i].warnings, *end; (end = strchr(line, '\n')); line = end + 1)
             buf_printf(out, "member %" PRIu32 ": %.*s\n", all[i].id, (int)(end - line), line);
     }

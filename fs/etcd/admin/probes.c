@@ -1,5 +1,6 @@
 /* What probes ask: the pages for health checks, and gRPC's health service. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "fs/etcd/admin/admin.h"
@@ -84,7 +85,23 @@ static void ready(struct rpc_call *call, const ProtobufCMessage *request)
         probe(call, ready_now);
 }
 
-/* A disruption budget counts the ready pods, so a pod that does not vote yet must not be one. */
+/* Without memory it cannot tell, and says yes. */
+static bool is_behind(struct replica *replica, uint32_t id)
+{
+    struct replica_member *all;
+    bool is = false;
+    size_t n;
+
+    if (replica_members(replica, &all, &n))
+        return true;
+    for (size_t i = 0; i < n; i++)
+        if (all[i].id == id)
+            is = !strcmp(all[i].state, "behind");
+    free(all);
+    return is;
+}
+
+/* A disruption budget counts the ready pods, so one that is no reserve must not be among them. */
 static void ready_voter(struct rpc_call *call, const ProtobufCMessage *request)
 {
     struct replica_status member;
@@ -92,6 +109,8 @@ static void ready_voter(struct rpc_call *call, const ProtobufCMessage *request)
     replica_status(rpc_server(call)->replica, &member);
     if (!strcmp(member.role, "standby") || !strcmp(member.role, "reader"))
         rpc_reply_page(call, 503, "this machine does not vote\n");
+    else if (is_behind(rpc_server(call)->replica, member.member))
+        rpc_reply_page(call, 503, "this member is behind\n");
     else
         ready(call, request);
 }
