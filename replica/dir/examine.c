@@ -28,6 +28,7 @@ struct plan {
     const char *dir;
     struct item *items, *open, *markers, *end; /* closed segments, open ones, and markers */
     uint64_t marker; /* the index of the newest one: the log may lack what is at or below it */
+    const struct item *damaged_end; /* the log is refused for the end of this segment, or NULL */
     struct buf *why;
 };
 
@@ -214,6 +215,20 @@ static int refuse_file(const struct plan *p, const struct item *it, const char *
     return QE_CORRUPT;
 }
 
+/* Segments are used in order, so one that follows an unused one has never held an entry. */
+static bool follows_unused(const struct plan *p, const struct item *it)
+{
+    return it > p->open && it[-1].action == KEEP && it[-1].scan.used_bytes == 0;
+}
+
+static bool has_entries_after(const struct plan *p, const struct item *it)
+{
+    while (++it < p->markers)
+        if (it->scan.n_entries > 0)
+            return true;
+    return false;
+}
+
 /* An open segment is written only after the one before it is complete. */
 static int plan_open(struct plan *p)
 {
@@ -228,6 +243,10 @@ static int plan_open(struct plan *p)
             return refuse_file(p, it, "it is older than the closed segments");
         if (torn && s->n_entries > 0)
             return refuse_file(p, torn, "its last entries are cut, but a later segment goes on");
+        if (s->is_at_end && s->used_bytes == 0 && follows_unused(p, it))
+            it->scan.tail = SEGMENT_TORN;
+        else if (s->is_at_end && !has_entries_after(p, it))
+            p->damaged_end = it;
         if (s->tail == SEGMENT_DAMAGED)
             return refuse_file(p, it, s->detail);
         if (s->ends_in_batch && s->file_bytes < SEGMENT_ALLOCATED_BYTES)
@@ -378,6 +397,11 @@ static int plan_start(struct plan *p, const uint8_t *cluster_id, const struct st
         err = measure(p, pos ? pos->applied : 0, &log);
     if (err == QE_CORRUPT)
         buf_printf(p->why, "; " DIR_REMEDY);
+    if (p->damaged_end)
+        buf_printf(p->why,
+                   "; a cluster of one can also give up its last writes: copy the data directory, "
+                   "and then run truncate -s %" PRIu64 " \"%s/%s\"",
+                   p->damaged_end->scan.used_bytes, p->dir, p->damaged_end->file.name);
     return err || !pos ? err : compare(p, &log, pos);
 }
 

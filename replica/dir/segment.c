@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "replica/dir/dir.h"
 #include "replica/dir/marker.h"
@@ -22,6 +23,8 @@ enum {
     ENTRIES_MAX = 1 << 18, /* in a batch; more can only be damage */
     TERM_BITS = 62,        /* a higher term can only be damage */
     FILE_BYTES_MAX = 256 << 20, /* no file comes near it */
+    SECTOR = 512,          /* a disk writes so much either whole or not at all */
+    SEARCH_PASSES = 16,    /* the search behind a bad batch reads at most so many times the file's size */
 };
 
 /* ---- CRC ----------------------------------------------------------------------------------------------------------------- */
@@ -164,8 +167,14 @@ enum batch_state { BATCH_SOUND, BATCH_BAD_DATA /* sound header */, BATCH_BAD };
 struct batch {
     uint64_t n, first_term, last_term;
     size_t size;         /* in all; for SOUND and BAD_DATA */
+    size_t bytes_read;   /* for this verdict, roughly */
     bool foreign;        /* SOUND: a command of another cluster, or one that is damaged inside */
 };
+
+static bool is_entry_type(uint8_t type)
+{
+    return type >= SEGMENT_COMMAND && type <= SEGMENT_CHANGE;
+}
 
 static enum batch_state read_batch(const uint8_t *p, size_t left, const uint8_t *cluster_id, struct batch *b)
 {
@@ -177,17 +186,21 @@ static enum batch_state read_batch(const uint8_t *p, size_t left, const uint8_t 
     if (left < 16 || (b->n = le64_get(p + 8)) == 0 || b->n > ENTRIES_MAX)
         return BATCH_BAD;
     header = 8 + 16 * (size_t)b->n;
-    if (left < 8 + header || segment_crc32(p + 8, header, 0) != le32_get(p))
+    if (left < 8 + header)
         return BATCH_BAD;
     for (uint64_t i = 0; i < b->n; i++) {
         entry = p + 16 + 16 * i;
-        if (entry[8] < SEGMENT_COMMAND || entry[8] > SEGMENT_CHANGE)
+        b->bytes_read += 16;
+        if (!is_entry_type(entry[8]))
             return BATCH_BAD;
         data += ((uint64_t)le32_get(entry + 12) + 7) & ~UINT64_C(7);
     }
+    if (segment_crc32(p + 8, header, 0) != le32_get(p))
+        return BATCH_BAD;
     b->first_term = le64_get(p + 16);
     b->last_term = le64_get(p + 16 + 16 * (b->n - 1));
     b->size = 8 + header + data;
+    b->bytes_read = MIN(b->size, left);
     if (left < b->size || segment_crc32(p + 8 + header, data, 0) != le32_get(p + 4))
         return BATCH_BAD_DATA;
     entry = p + 8 + header;
@@ -201,34 +214,76 @@ static enum batch_state read_batch(const uint8_t *p, size_t left, const uint8_t 
     return BATCH_SOUND;
 }
 
-/* A write that tore leaves nothing behind it: the next write comes only when it is complete. So
- * a sound batch of our own cluster further on, or anything beyond the last block of a batch
- * whose length is known, shows that what stands here was once whole. */
-static void judge_tail(const uint8_t *data, size_t len, size_t at, enum batch_state state, const struct batch *bad,
-                       const uint8_t *cluster_id, struct segment_scan *out)
+/* Where a write that began at `at` first has a sector that is still zero, or the end of the file. */
+static size_t first_unwritten(const uint8_t *data, size_t len, size_t at)
 {
+    while (at < len) {
+        const size_t next = MIN(at - at % SECTOR + SECTOR, len);
+
+        if (all_zero(data + at, next - at))
+            break;
+        at = next;
+    }
+    return at;
+}
+
+/* Whether these bytes can be the beginning of a batch whose header is longer. */
+static bool is_partial_header(const uint8_t *p, size_t len)
+{
+    uint64_t n;
+
+    if (len < 16)
+        return true;
+    n = le64_get(p + 8);
+    if (n > ENTRIES_MAX || len >= 16 + 16 * n)
+        return false;
+    for (size_t type_at = 24; type_at < len; type_at += 16)
+        if (!is_entry_type(p[type_at]))
+            return false;
+    return true;
+}
+
+/* Where a sound batch of our own cluster begins, from `from` on; 0: nowhere. A user's value may
+ * look like a long header at each position, so the search has a budget. */
+static size_t find_batch(const uint8_t *data, size_t len, size_t from, const uint8_t *cluster_id)
+{
+    uint64_t bytes_read = 0;
     struct batch b;
 
-    out->bad_at = at;
-    out->tail = SEGMENT_TORN;
-    out->ends_in_batch = at + (state == BATCH_BAD_DATA ? bad->size : 32) > len;
-    if (state == BATCH_BAD_DATA && at + bad->size <= len) {
-        size_t end = (at + bad->size + SEGMENT_BLOCK - 1) / SEGMENT_BLOCK * SEGMENT_BLOCK;
-
-        if (end < len && !all_zero(data + end, len - end)) {
-            out->tail = SEGMENT_DAMAGED;
-            snprintf(out->detail, sizeof out->detail, "the entries at byte %zu are damaged, and more follow", at);
-            return;
-        }
-    }
-    for (size_t p = at + 8; p + 32 <= len; p += 8) {
+    for (size_t p = from; p + 32 <= len && bytes_read / SEARCH_PASSES < len; p += 8) {
         if (le64_get(data + p + 8) - 1 >= ENTRIES_MAX) /* quick: most of the file is zero */
             continue;
-        if (read_batch(data + p, len - p, cluster_id, &b) == BATCH_SOUND && !b.foreign) {
-            out->tail = SEGMENT_DAMAGED;
-            snprintf(out->detail, sizeof out->detail, "the entries at byte %zu are damaged, and intact ones follow at byte %zu", at, p);
-            return;
-        }
+        if (read_batch(data + p, len - p, cluster_id, &b) == BATCH_SOUND && !b.foreign)
+            return p;
+        bytes_read += b.bytes_read;
+    }
+    return 0;
+}
+
+/* Judges the bad batch at `at`. `size` is 0 if its header is bad too.
+ *
+ * A write that tore leaves nothing behind it: the next write comes only when it is complete. So
+ * a sound batch further on, or anything beyond the last block of a batch whose length is known,
+ * shows that what stands here was once whole. And a write replaces zeros, so one that tore has
+ * left them in some sector. */
+static void judge_tail(const uint8_t *data, size_t len, size_t at, size_t size, const uint8_t *cluster_id, struct segment_scan *out)
+{
+    const size_t block_end = roundup(at + size, (size_t)SEGMENT_BLOCK);
+    const size_t intact_at = find_batch(data, len, at + MAX(size, 8), cluster_id);
+    const size_t written = first_unwritten(data, len, at) - at;
+
+    out->bad_at = at;
+    out->tail = SEGMENT_DAMAGED;
+    out->ends_in_batch = at + MAX(size, 32) > len;
+    if (size && block_end < len && !all_zero(data + block_end, len - block_end)) {
+        snprintf(out->detail, sizeof out->detail, "the entries at byte %zu are damaged, and more follow", at);
+    } else if (intact_at) {
+        snprintf(out->detail, sizeof out->detail, "the entries at byte %zu are damaged, and intact ones follow at byte %zu", at, intact_at);
+    } else if (size ? written < size : is_partial_header(data + at, written)) {
+        out->tail = SEGMENT_TORN;
+    } else {
+        out->is_at_end = true;
+        snprintf(out->detail, sizeof out->detail, "the entries at byte %zu are damaged", at);
     }
 }
 
@@ -273,8 +328,8 @@ static void scan_content(const struct segment_file *file, const uint8_t *data, s
         return;
     }
     if (len < SEGMENT_HEAD_BYTES || le64_get(data) != FORMAT) {
-        if (file->kind == SEGMENT_OPEN) /* without any sound batch it was unused, or its first write tore */
-            judge_tail(data, len, 0, BATCH_BAD, NULL, NULL, out);
+        if (file->kind == SEGMENT_OPEN) /* its first write may have torn */
+            judge_tail(data, len, 0, 0, NULL, out);
         if (out->tail == SEGMENT_TORN)
             return;
         out->tail = SEGMENT_DAMAGED;
@@ -288,7 +343,7 @@ static void scan_content(const struct segment_file *file, const uint8_t *data, s
             if (all_zero(data + at, len - at))
                 out->tail = SEGMENT_ZEROS;
             else
-                judge_tail(data, len, at, state, &b, cluster_id, out);
+                judge_tail(data, len, at, b.size, cluster_id, out);
             return;
         }
         if (b.foreign && out->tail != SEGMENT_DAMAGED) {

@@ -63,6 +63,7 @@ struct segment_scan {
     enum segment_tail tail;
     uint64_t bad_at;              /* TORN, DAMAGED: where the first unsound byte range begins */
     bool ends_in_batch;           /* TORN: the file ends before that write does */
+    bool is_at_end;               /* DAMAGED: nothing intact follows */
     char detail[96];              /* DAMAGED: what was seen */
 };
 /* Reads one segment. Entries must carry cluster_id (NULL: any). 0 also for a damaged one, or one

@@ -54,6 +54,12 @@ survives_each_cut() {
     survives_each_cut
 }
 
+# bats test_tags=long
+@test "so they do on btrfs" {
+    disk_with btrfs 320M
+    survives_each_cut
+}
+
 # bats test_tags=timed
 @test "under load an entry of 8 KiB costs one flush" {
     local flushes

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "replica/dir/marker.h"
@@ -468,6 +469,88 @@ static void flipped_byte_before_the_last_batch_is_refused(void **state)
     buf_fini(&why);
 }
 
+static enum segment_tail tail_of(const struct buf *b)
+{
+    write_file("open-1", b);
+    return scan("open-1", SEGMENT_OPEN, 1, 0).tail;
+}
+
+/* The last write has a header of several sectors, and begins at each possible place in a sector. */
+static void any_missing_sectors_are_a_torn_write(void **state)
+{
+    enum { SECTOR = 512, SECTORS = 4, ENTRIES = 60 };
+    struct segment_entry entries[ENTRIES];
+    size_t at[2];
+
+    (void)state;
+    for (int i = 0; i < ENTRIES; i++)
+        entries[i] = (struct segment_entry){3, SEGMENT_BARRIER, {"12345678", 8}};
+    for (size_t len = 200; len < 200 + SECTOR; len += 8) {
+        struct buf b = open_segment(1, len, at);
+
+        for (unsigned lost = 1; lost < 1 << SECTORS; lost++) {
+            segment_encode_batch(entries, ENTRIES, b.data + at[1]);
+            for (size_t i = at[1]; i < at[1] + segment_batch_bytes(entries, ENTRIES); i++)
+                if (lost >> (i / SECTOR - at[1] / SECTOR) & 1)
+                    b.data[i] = 0;
+            if (tail_of(&b) == SEGMENT_DAMAGED)
+                fail_msg("the sectors %#x of a write at %zu are missing, and that counts as damage", lost, at[1]);
+        }
+        buf_fini(&b);
+    }
+}
+
+static void flipped_bit_in_the_last_batch_is_damage(void **state)
+{
+    size_t at[3];
+    struct buf b = open_segment(2, 700, at);
+
+    (void)state;
+    for (size_t bit = 8 * at[1]; bit < 8 * at[2]; bit += bit / 8 < at[1] + 32 ? 1 : 37) {
+        b.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
+        if (tail_of(&b) != SEGMENT_DAMAGED)
+            fail_msg("bit %zu of byte %zu is flipped, and that is not noticed", bit % 8, bit / 8);
+        b.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
+    }
+    buf_fini(&b);
+}
+
+/* With few writes, the last block is also the first one. */
+static void garbled_last_block_is_refused(void **state)
+{
+    size_t at[41];
+    struct buf why = {0};
+
+    (void)state;
+    write_metadata(1, 1, 3);
+    for (int batches = 5; batches <= 40; batches += 35) {
+        struct buf b = open_segment(batches, 50, at);
+
+        memset(b.data + (at[batches] - 1) / SEGMENT_BLOCK * SEGMENT_BLOCK, 0xa5, SEGMENT_BLOCK);
+        write_file("open-1", &b);
+        assert_int_equal(examine(&why), QE_CORRUPT);
+        assert_says(&why, "truncate -s");
+        buf_fini(&b);
+    }
+    buf_fini(&why);
+}
+
+/* Each number of the value looks like the start of a header of 1M. Checking them all would read 100G. */
+static void torn_write_of_small_numbers_is_judged_quickly(void **state)
+{
+    const clock_t begun = clock();
+    size_t at[2];
+    struct buf b = open_segment(1, 50, at);
+
+    (void)state;
+    b.len = SEGMENT_BLOCK;
+    while (b.len < 2 << 20)
+        put(&b, 0x10001, 8);
+    assert_int_equal(tail_of(&b), SEGMENT_TORN);
+    assert_true(clock() - begun < 5 * CLOCKS_PER_SEC);
+    buf_fini(&b);
+}
+
 static void cut_segment_before_a_used_one_is_refused(void **state)
 {
     size_t at[4];
@@ -577,6 +660,10 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(refusal_changes_no_file, setup, teardown),
         cmocka_unit_test(marker_survives_encoding),
         cmocka_unit_test_setup_teardown(flipped_byte_before_the_last_batch_is_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(any_missing_sectors_are_a_torn_write, setup, teardown),
+        cmocka_unit_test_setup_teardown(flipped_bit_in_the_last_batch_is_damage, setup, teardown),
+        cmocka_unit_test_setup_teardown(garbled_last_block_is_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(torn_write_of_small_numbers_is_judged_quickly, setup, teardown),
         cmocka_unit_test_setup_teardown(cut_segment_before_a_used_one_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(foreign_entry_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(metadata_must_follow_each_other, setup, teardown),
