@@ -1,6 +1,7 @@
 #!/bin/bash
 # build.sh ARCHITECTURE: what release.sh runs in a chroot of Debian 12, at the top of the source.
 # It makes the package and the portable tarball in build/release, from the same object files.
+# The debug symbols of both go to build/release/debug.
 set -euo pipefail
 architecture=$1 build=build/release options=()
 
@@ -17,20 +18,23 @@ install_packages() {
         "${libraries[@]/%/:$architecture}"
 }
 
-configure() { cmake --preset shipped -B $build "${options[@]}" "$@" >/dev/null; }
+configure() { cmake --preset shipped -B $build -DCMAKE_C_FLAGS=-g "${options[@]}" "$@" >/dev/null; }
 
 compiler=gcc
 if [ "$architecture" = arm64 ]; then
     compiler="gcc-aarch64-linux-gnu"
     export CC=aarch64-linux-gnu-gcc PKG_CONFIG=aarch64-linux-gnu-pkg-config DEB_HOST_ARCH=arm64
+    export OBJCOPY=aarch64-linux-gnu-objcopy
     options=(-DCMAKE_SYSTEM_NAME=Linux -DCMAKE_SYSTEM_PROCESSOR=aarch64
         -DCPACK_DEBIAN_PACKAGE_ARCHITECTURE=arm64)
 fi
 install_packages
-rm -f $build/quorumfs[-_]*
+rm -rf $build/quorumfs[-_]* $build/debug
 configure -DQFS_PORTABLE=OFF
 cmake --build $build -j "$(nproc)" --target test_programs
 configure -DQFS_TESTS=OFF
 cmake --build $build -j "$(nproc)" --target package
+fs/package/debug_symbols.sh $build/fs/quorumfs $build/debug
 configure -DQFS_TESTS=OFF -DQFS_PORTABLE=ON
 cmake --build $build -j "$(nproc)" --target tarball
+fs/package/debug_symbols.sh $build/fs/quorumfs $build/debug

@@ -4,7 +4,7 @@
 #   fs/package/release.sh           all steps that have not yet passed for this commit
 #   fs/package/release.sh STEP...   these steps, even if they have passed
 #
-#   build-amd64, build-arm64   the package for Debian 12 and the portable tarball, in a chroot
+#   build-amd64, build-arm64   the package for Debian 12, the portable tarball and their debug symbols
 #   image                      the container image, for amd64
 #   try-package                apt installs it in a bare Debian 12, where it mounts and follows
 #   try-tarball                it joins a cluster from a bare Debian 12 and 13, as root and as a user
@@ -43,6 +43,8 @@ build_for() { # build_for ARCHITECTURE
     chroot_check_out "$work/$1"
     chroot_run "$work/$1" fs/package/build.sh "$1"
     cp "$work/$1"/source/build/release/quorumfs{_*.deb,-*-linux-*.tar.gz} "$dist"
+    tar -C "$work/$1/source/build/release" --sort=name --owner=0 --group=0 \
+        -czf "$dist/quorumfs-$version-debug-$1.tar.gz" debug
 }
 
 step_build_amd64() {
