@@ -59,9 +59,13 @@ static int look_at_dir(struct fs_options *o, struct buf *why)
                        o->dir);
             err = QE_NOCLUSTER;
         } else if (!o->create) {
-            buf_printf(
-                why, "\"%s\" %s: make a cluster with quorumfs init, or mount with option create",
-                o->dir, state == REPLICA_DIR_MISSING ? "does not exist" : "holds no cluster");
+            buf_printf(why,
+                       "\"%s\" %s: if its disk is not mounted, mount it; if the cluster runs on "
+                       "other machines, use quorumfs join (after a lost disk, see \"Replace a "
+                       "member\" in quorumfs(7)); only on the first machine, make a cluster with "
+                       "quorumfs init, or mount with option create",
+                       o->dir,
+                       state == REPLICA_DIR_MISSING ? "does not exist" : "holds no cluster");
             err = QE_NOCLUSTER;
         } else {
             err = preflight_not_nested(o->dir, why);

@@ -36,10 +36,10 @@
 
 /* What to do about a damaged one, for the end of a sentence. Of several members none may come
  * back older than it was: the others refuse it. */
-#define DIR_REMEDY "of a cluster of one put back a copy of the whole data directory; one of several members is removed, and joins again with init --join"
+#define DIR_REMEDY "keep this data directory; one of several members is removed, and joins again with init --join; of a cluster of one put back a copy of the whole data directory"
 /* A copy that was made while the member wrote has a database that is ahead of its log. */
-#define DIR_REMEDY_COPY "if this is a copy that was made while quorumfs ran, take its \"raft\" directory away and make a new cluster of it with init NEWDIR --from; else " \
-    DIR_REMEDY
+#define DIR_REMEDY_COPY DIR_REMEDY \
+    "; if all you have is a copy that was made while quorumfs ran, move its \"raft\" directory away and make a new cluster of it with init NEWDIR --from"
 /* For the database of a cluster of one. */
 #define DIR_REMEDY_SAVE "first get them out with init NEWDIR --from this directory"
 #define DIR_REMEDY_BACKUP "see \"Restore a backup\" in quorumfs(7)"
