@@ -12,6 +12,7 @@
 #include "fs/cmd/endpoint/endpoint.h"
 #include "fs/cmd/hints.h"
 #include "fs/mount/supervisor.h"
+#include "store/base/journal.h"
 
 static int run(struct client *c, const struct command *command)
 {
@@ -53,8 +54,10 @@ int main(int argc, char *argv[])
     if (!status)
         status = run(&c, command);
     cleanup_all();
-    if (status && why.len)
+    if (status && why.len) {
+        fputs(journal_prefix(LOG_LEVEL_ERROR), stderr);
         show_error(buf_cstr(&why));
+    }
     endpoint_close(&c);
     client_end(&c);
     buf_fini(&why);

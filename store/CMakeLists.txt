@@ -7,6 +7,7 @@ add_library(qfs_base STATIC
     base/failpoint.c
     base/fds.c
     base/hex.c
+    base/journal.c
     base/log.c
     base/text.c)
 target_link_libraries(qfs_base PUBLIC qfs_flags Threads::Threads)

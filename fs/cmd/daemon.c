@@ -21,6 +21,7 @@
 #include "fs/common/settings/opts.h"
 #include "store/base/err.h"
 #include "store/base/fds.h"
+#include "store/base/journal.h"
 #include "store/base/log.h"
 
 static volatile pid_t waited_for; /* the child, while its report is waited for */
@@ -52,7 +53,7 @@ static _Noreturn void wait_for_report(int fd, pid_t child)
     } while (n > 0 || (n < 0 && errno == EINTR));
     if (report.len) {
         if (report.len > 1)
-            fprintf(stderr, "quorumfs: %s\n", buf_cstr(&report) + 1);
+            fprintf(stderr, "%squorumfs: %s\n", journal_prefix(LOG_LEVEL_ERROR), buf_cstr(&report) + 1);
         _exit(report.data[0]);
     }
     while (waitpid(child, &status, 0) < 0 && errno == EINTR)
@@ -165,7 +166,7 @@ void daemon_fail(struct daemon *d, int status, struct buf *why)
     if (d->pipe >= 0)
         report(d, status, buf_cstr(why));
     else
-        fprintf(stderr, "quorumfs: %s\n", buf_cstr(why));
+        fprintf(stderr, "%squorumfs: %s\n", journal_prefix(LOG_LEVEL_ERROR), buf_cstr(why));
     exit(status);
 }
 

@@ -116,6 +116,7 @@ int member_start(struct fs_options *opt, struct replica_options *options, struct
     struct replica_status status;
     int err = accounts_start();
 
+    log_info("", "release " QFS_VERSION " starts"); /* before log-level can hide it */
     log_set_level(opt->log_level);
     if (!err)
         err = replica_start(with_settings(options, opt), LOCK_WAIT_MS, out, why);

@@ -3,6 +3,7 @@
 #include "replica/member.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
+#include "store/base/log.h"
 #include "store/base/units.h"
 
 void progress_init(struct replica *r)
@@ -208,12 +209,25 @@ void progress_up(struct replica *r, uint32_t id)
         (void)member_send(r, id, MESSAGE(PROGRESS, progress, &own), NULL, 0); /* it is repeated */
 }
 
+static void log_majority(struct replica *r, bool is_lost)
+{
+    if (atomic_load(&r->stopping))
+        return;
+    if (is_lost)
+        log_warn("replica", "this member has lost the majority: it hears no leader, so writes and "
+                            "current reads fail here");
+    else
+        log_info("replica", "this member has regained the majority");
+}
+
 static void tell(struct replica *r, int64_t now_ns)
 {
     struct guard_server servers[GUARD_MEMBERS_MAX];
     struct progress_state *p = &r->progress;
     const Qfs__Progress own = own_progress(r);
 
+    if (own.leaderless != p->told.leaderless)
+        log_majority(r, own.leaderless);
     if (own.stalled != p->told.stalled || own.leaderless != p->told.leaderless)
         atomic_store(&r->standing.news, true);
     else if (own.term == p->told.term && own.committed == p->told.committed &&

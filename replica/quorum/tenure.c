@@ -238,13 +238,10 @@ static bool is_any_under_way(const struct tenure *t)
 static void propose_end(struct replica *r, struct tenure_end *end, struct life *life)
 {
     struct store_op op = {.kind = life->session ? STORE_OP_LAPSE : STORE_OP_LEASE, .ino = life->id, .flags = life->session ? 0 : STORE_LEASE_EXPIRE};
-    struct store_fleet_row reader;
 
     end->session = life->session;
     end->id = life->id;
-    if (life->session && !fleet_table_get(&r->readers, life->member, &reader)) /* a reader keeps its session alive only for locks */
-        log_info("replica", "member %" PRIu32 " was not heard of for longer than session-ttl: whatever its session %" PRIu64 " holds is lost",
-                 life->member, life->id);
+    end->member = life->member;
     lessor_proposed(&r->lessor, life);
     propose(r, end, &op);
 }
@@ -296,6 +293,17 @@ static enum lessor_end how_it_ended(const struct tenure_end *end)
     return end->more ? LESSOR_MORE : LESSOR_ENDED;
 }
 
+/* Only a lapse that has taken effect is logged. A leader that was frozen proposes some in vain. */
+static void count_end(struct replica *r, const struct tenure_end *end)
+{
+    struct store_fleet_row reader;
+
+    atomic_fetch_add(end->session ? &r->tenure.n_lapsed : &r->tenure.n_expired, 1);
+    if (end->session && !fleet_table_get(&r->readers, end->member, &reader)) /* a reader keeps its session alive only for locks */
+        log_info("replica", "member %" PRIu32 " was not heard of for longer than session-ttl: whatever its session %" PRIu64 " holds is lost",
+                 end->member, end->id);
+}
+
 /* What has been answered; the store has told what came of it before. */
 static void collect(struct replica *r, int64_t now_ns)
 {
@@ -309,7 +317,7 @@ static void collect(struct replica *r, int64_t now_ns)
         end->used = false;
         t->n_under_way--;
         if (!end->err && !end->more)
-            atomic_fetch_add(end->session ? &t->n_lapsed : &t->n_expired, 1);
+            count_end(r, end);
         if (end->number == t->number)
             lessor_over(&r->lessor, end->session, end->id, how_it_ended(end), now_ns);
     }

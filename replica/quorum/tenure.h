@@ -40,6 +40,7 @@ struct tenure_end { /* a command under way */
     struct replica *r;
     bool used;
     bool session;           /* of a session, else of a lease */
+    uint32_t member;        /* whose session it is */
     uint64_t id, number;    /* of the tenure that wanted it */
     _Atomic bool done;      /* set last, by whoever answers it; `err` and `more` are valid then */
     int err;

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "store/base/err.h"
+#include "store/base/journal.h"
 #include "store/base/text.h"
 
 enum { LINE_MAX_BYTES = 2048 }; /* longer lines are cut: a line is one write, so that lines never mix */
@@ -78,6 +79,8 @@ void log_line(enum log_level level, const char *area, const char *fmt, ...)
         n = strftime(line, sizeof line, "%FT%T", &tm);
         n += (size_t)snprintf(line + n, sizeof line - n, ".%03ldZ ", t.tv_nsec / 1000000);
     }
+    if (log_sink == LOG_SINK_STDERR)
+        n = (size_t)snprintf(line, sizeof line, "%s", journal_prefix(level));
     if (log_sink != LOG_SINK_SYSLOG)
         n += (size_t)snprintf(line + n, sizeof line - n, "quorumfs: ");
     if (level != LOG_LEVEL_INFO || log_sink == LOG_SINK_FILE)

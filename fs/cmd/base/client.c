@@ -11,6 +11,7 @@
 #include "fs/cmd/base/cleanup.h"
 #include "fs/cmd/base/show.h"
 #include "fs/common/settings/value.h"
+#include "store/base/journal.h"
 
 /* ---- Memory and errors ---- */
 
@@ -96,6 +97,7 @@ void client_warn(const char *format, ...)
     va_start(list, format);
     text = format_list(format, list);
     va_end(list);
+    fputs(journal_prefix(LOG_LEVEL_WARN), stderr);
     show_error(text);
     free(text);
 }

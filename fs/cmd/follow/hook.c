@@ -125,7 +125,11 @@ static void pass_on(const struct hook *h, struct buf *output, struct buf *all)
     if (!text)
         return;
     for (char *line = strtok_r(text, "\r\n", &rest); line; line = strtok_r(NULL, "\r\n", &rest)) {
-        client_warn("%s: %s", h->name, line);
+        struct buf named = {0};
+
+        client_memory(buf_printf(&named, "%s: %s", h->name, line) ? NULL : &named);
+        show_error(buf_cstr(&named)); /* no warning: a command that succeeds may print too */
+        buf_fini(&named);
         buf_printf(all, "%s%s", all->len ? "; " : ": ", line);
     }
 }

@@ -4,7 +4,7 @@ set_target_properties(qfs_test_slowdisk PROPERTIES OUTPUT_NAME slowdisk)
 target_link_libraries(qfs_test_slowdisk PRIVATE PkgConfig::FUSE3)
 
 if(TARGET quorumfs)
-    foreach(subject gray copies clocks files space tokens)
+    foreach(subject gray copies clocks files space tokens elections lag log_end reports)
         qfs_bats_test(fault/${subject} ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats fault 1800)
     endforeach()
     # With members of 0.6.0. Member 1 leads.
