@@ -85,7 +85,9 @@ grant() { # grant LEASE KEY
 job_renew() {
     [ "$round" != 1 ] || grant "$name.renew.$me" "renew.$me"
     pace
-    touch -c "$leases/$name.renew.$me" && expect_key "$me" "renew.$me"
+    touch -c "$leases/$name.renew.$me"
+    renewed=$?
+    expect_key "$me" "renew.$me" && return $renewed
 }
 
 job_alive() {
@@ -94,8 +96,9 @@ job_alive() {
         exec 9>"$leases/$name.alive.$me/alive"
     fi
     pace
-    seen=$(cat "$leases/$name.alive.$me/alive") && expect_key "$me" "alive.$me" || return 1
+    seen=$(cat "$leases/$name.alive.$me/alive") || seen=yes # the key then tells whether it has ended
     [ "$seen" = yes ] || wrong "the lease is not renewed any more"
+    expect_key "$me" "alive.$me"
 }
 
 # A service starts again and registers, while its old lease ends.
