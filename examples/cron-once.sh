@@ -6,8 +6,9 @@
 #   7 2 * * *  root  /usr/share/doc/quorumfs/examples/cron-once.sh /mnt/q nightly 86400 /usr/local/bin/nightly
 #
 # Time is cut into slices of SECONDS, and in each slice the command runs at most once in the cluster, on whichever machine comes first. It does not run
-# twice at the same time, unless a machine that runs it is cut off for longer than session-ttl; it is killed with this script. When that machine dies
-# meanwhile, the next slice is the next try. MOUNTPOINT/cron/NAME has the last slice that was begun, and its mtime says when.
+# twice at the same time, unless the machine that runs it is cut off for longer than session-ttl, or its mount ends; a restart with `linger` does no
+# harm. The command is killed with this script. When it fails, or its machine dies, the next slice is the next try. Without a majority, the script
+# fails and runs nothing. MOUNTPOINT/cron/NAME has the last slice that was begun, and its mtime says when.
 # A change of SECONDS begins a new slice, and so does the end of a day that summer time has shortened.
 set -euo pipefail
 

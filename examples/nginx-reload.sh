@@ -3,17 +3,25 @@
 #
 #   nginx-reload.sh TREE/nginx [CONFIG]     run it beside nginx on each machine, for instance by systemd
 #
-# CONFIG (default /etc/nginx/nginx.conf) should hold `include TREE/nginx/*.conf;`. Each single file is always whole. Publish several
-# at once with publish.sh, which leaves their directory in place. Do not exchange the directory: a program
-# on another machine can get ESTALE at that moment.
+# Create the empty file TREE/nginx/required, and put both of these lines into CONFIG (default /etc/nginx/nginx.conf):
+#
+#   include TREE/nginx/*.conf;
+#   include TREE/nginx/required;
+#
+# To a wildcard, an unreadable tree looks empty. The second line makes nginx refuse any reload then, and keep its sites. This script
+# repeats a failed check, and reloads once more after an outage.
+#
+# Each single file is always whole. Publish several at once with publish.sh, which leaves their directory in place. Do not exchange the
+# directory: a program on another machine can get ESTALE at that moment.
 set -euo pipefail
 
 [ $# -ge 1 ] || { echo "usage: $0 DIRECTORY [CONFIG]" >&2; exit 2; }
-export NGINX_CONFIG=${2:-/etc/nginx/nginx.conf}
+export NGINX_DIRECTORY=$1 NGINX_CONFIG=${2:-/etc/nginx/nginx.conf}
 
 reload() {
     # A configuration that nginx refuses changes nothing: the old one goes on, and the log says why.
-    nginx -q -t -c "$NGINX_CONFIG" && nginx -c "$NGINX_CONFIG" -s reload && echo "nginx-reload: reloaded"
+    nginx -q -t -c "$NGINX_CONFIG" && ls -- "$NGINX_DIRECTORY" >/dev/null &&
+        nginx -c "$NGINX_CONFIG" -s reload && echo "nginx-reload: reloaded"
 }
 export -f reload
 exec "$(dirname "$0")/on-change.sh" "$1" bash -c reload

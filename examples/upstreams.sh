@@ -7,36 +7,58 @@
 #
 # An instance announces itself with `echo 10.0.0.7:80 > TREE/services/web/$(hostname)` and takes itself away with rm. A list that would be
 # empty is not written: the balancer keeps the last instances that were known.
+#
+# While the tree is unreadable, OUT stays as it is, and --once fails. COMMAND is repeated until it has succeeded, as on-change.sh describes.
+# The empty file OUT.pending exists until then, so that the next start of this script repeats it too.
 set -euo pipefail
 
-write_list() { # write_list SERVICES NAME OUT: status 0 when OUT has changed
-    local file name address new
-    new=$(
-        echo "upstream $2 {"
-        for file in "$1/$2"/*; do
-            # It may go between the listing and the look; and what is no address is no instance.
-            address=$(cat "$file" 2>/dev/null) || continue
-            if [[ $address =~ ^[A-Za-z0-9.:_-]+:[0-9]+$|^\[[0-9a-fA-F:]+\]:[0-9]+$ ]]; then
-                name=${file##*/} # a newline in it would end the comment
-                echo "    server $address; # ${name//[[:cntrl:]]/?}"
-            else
-                echo "upstreams: ${file//[[:cntrl:]]/?} holds no HOST:PORT: ${address//[[:cntrl:]]/?}" >&2
-            fi
-        done
-        echo "}"
-    )
-    [[ $new == *$'\n    server '* ]] || { echo "upstreams: no instance of $2 is known; $3 stays as it is" >&2; return 1; }
-    [ "$new" != "$(cat "$3" 2>/dev/null)" ] || return 1
-    printf '%s\n' "$new" >"$3.new"
-    mv "$3.new" "$3"
+read_address() { # read_address FILE: sets `address`, which is empty if the file has gone or is private
+    for _ in 1 2; do # A file that is being replaced can fail once.
+        if address=$(LC_ALL=C cat -- "$1" 2>&1); then return 0; fi
+    done
+    case ${address##*: } in
+        'No such file or directory' | 'Is a directory' | 'Permission denied' | 'Too many levels of symbolic links' | 'Not a directory') address= ;;
+        *) echo "upstreams: $address" >&2; return 1 ;;
+    esac
+}
+
+# print_servers DIRECTORY: it uses find, because a wildcard takes an unreadable directory for an empty one.
+print_servers() {
+    local name address
+    find "$1/" -mindepth 1 -maxdepth 1 ! -name '.*' -printf '%f\0' | sort -z | while LC_ALL=C IFS= read -r -d '' name; do
+        read_address "$1/$name" || exit
+        name=${name//[[:cntrl:]]/?} # a newline in it would end the comment
+        if [[ $address =~ ^[A-Za-z0-9.:_-]+:[0-9]+$|^\[[0-9a-fA-F:]+\]:[0-9]+$ ]]; then
+            echo "    server $address; # $name"
+        elif [ -n "$address" ]; then
+            echo "upstreams: $1/$name holds no HOST:PORT: ${address//[[:cntrl:]]/?}" >&2
+        fi
+    done || return
+    [ -d "$1" ] # An unmount makes the files look as if they had gone.
+}
+
+# is_unknown SERVICES NAME: the tree is there, but the service has no directory yet.
+is_unknown() {
+    [[ $(LC_ALL=C stat "$1/$2" 2>&1) == *': No such file or directory' ]] && [[ -d $1 || -d $(dirname "$1")/.quorum ]]
 }
 
 update() {
-    local services=$1 name=$2 out=$3
+    local services=$1 name=$2 out=$3 servers='' list
     shift 3
-    if write_list "$services" "$name" "$out"; then
+    [[ $services == /* ]] || services=./$services
+    is_unknown "$services" "$name" || servers=$(print_servers "$services/$name")
+    printf -v list 'upstream %s {\n%s\n}' "$name" "$servers"
+    if [ -z "$servers" ]; then
+        echo "upstreams: no instance of $name is known; $out stays as it is" >&2
+    elif [ "$list" != "$(cat "$out" 2>/dev/null)" ]; then
+        [ $# -eq 0 ] || : >"$out.pending"
+        printf '%s\n' "$list" >"$out.new"
+        mv "$out.new" "$out"
         echo "upstreams: $out has changed"
-        [ $# -eq 0 ] || "$@"
+    fi
+    if [ $# -gt 0 ] && [ -e "$out.pending" ]; then
+        "$@"
+        rm "$out.pending"
     fi
 }
 
@@ -45,6 +67,6 @@ case ${1:-} in
     *)
         [ $# -ge 3 ] || { echo "usage: $0 SERVICES NAME OUT [COMMAND...]" >&2; exit 2; }
         mkdir -p "$1/$2"
-        export -f write_list update
-        exec "$(dirname "$0")/on-change.sh" "$1/$2" bash -c 'update "$@"' update "$@" ;;
+        export -f read_address print_servers is_unknown update
+        exec "$(dirname "$0")/on-change.sh" "$1/$2" bash -eo pipefail -c 'update "$@"' update "$@" ;;
 esac

@@ -9,6 +9,9 @@
 # and finishes it by moving it on to done/ (or failed/); of several who try, one succeeds. When a worker dies, its lease runs out,
 # workers/NAME is gone, and whoever sees that moves its jobs back to todo/. A worker that was only believed dead fails to finish
 # its job: somebody else has it. So a command may run twice, but only one run of it counts.
+#
+# Jobs are taken in the order of their names, so give numbers leading zeros. Before each job, a worker takes back those of dead workers.
+# It waits while its daemon restarts or has no majority. It exits with status 1 when its mount has ended, or its lease of $TTL seconds (10).
 set -euo pipefail
 
 [ $# -ge 2 ] || { echo "usage: $0 QUEUE COMMAND [ARGUMENT...]" >&2; exit 2; }
@@ -32,11 +35,24 @@ join() {
     sync "$lease/keys/${queue#"$mnt"/}/workers/$name" # a shell does not tell when a close fails; this does
 }
 
+wait_for_majority() { # fails when the mount has ended
+    until cat "$mnt/.quorum/revision" &>/dev/null; do
+        [ -e "$mnt/.quorum/status" ] || return
+        sleep 1 9>&-
+    done
+}
+
+keep_lease() { # a restart of the member can end the open file, but not the lease
+    echo 2>/dev/null >&9 || { wait_for_majority && exec 9>"$lease/alive"; }
+}
+
 take_back() { # of workers that have gone
     local dir
     for dir in "$queue"/doing/*/; do
         dir=${dir%/}
         [ -d "$dir" ] && [ ! -e "$queue/workers/${dir##*/}" ] || continue
+        # In an outage, that test fails for living workers too.
+        [[ $(LC_ALL=C stat "$queue/workers/${dir##*/}" 2>&1) == *': No such file or directory' ]] || continue
         find "$dir" -type f -exec mv -n -t "$queue/todo" {} + 2>/dev/null || true
         rmdir "$dir" 2>/dev/null || true
     done
@@ -63,9 +79,15 @@ finish() { # finish DIRECTORY: it cannot when the job was taken from us; when th
 
 join
 trap 'exit 0' TERM INT
-while echo >&9 2>/dev/null || exec 9>"$lease/alive"; do # a restart of the member ends that file, but not the lease
-    if claim || { take_back && claim; }; then
-        if "$@" "$queue/doing/$name/$job" 9>&-; then finish done; else finish failed; fi
+while keep_lease; do
+    take_back
+    if claim; then
+        if "$@" "$queue/doing/$name/$job" 9>&-; then
+            wait_for_majority || break
+            finish 'done'
+        else
+            finish failed # In an outage, which may be why it has failed, the job stays ours and runs again.
+        fi
     elif [ -n "${ONCE:-}" ] && left=$(ls -b "$queue/todo") && [ -z "$left" ]; then
         rmdir "$queue/doing/$name"
         exit 0

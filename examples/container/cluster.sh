@@ -233,7 +233,7 @@ secrets() { # secrets KIND FIELD
 decode() { base64 --decode <<<"$1"; }
 
 try_token() { decode "$1" | feed "$sound" try_token; } # prints works, refused or unreachable
-line_in() { secrets line line | awk -v namespace="$1" -v name="$2" '$1 == namespace && $2 == name { print $3 }'; }
+line_in() { secrets line line | awk -v wanted="$1" -v name="$2" '$1 == wanted && $2 == name { print $3 }'; }
 
 # A Secret keeps its token, which gets the rights, unless the members refuse that token.
 do_line() {
@@ -271,7 +271,7 @@ invitations() { step "$sound" ask control invitations | cut -d ' ' -f 1 | sort; 
 # Sets `old_id` and `old_options` from the Secret of the readers. The options are one a line, in Base64.
 read_terms() {
     local all
-    all=$(secrets readers terms | awk -v namespace=$mounts '$1 == namespace && $2 == "invitation" { print $3 }')
+    all=$(secrets readers terms | awk -v wanted=$mounts '$1 == wanted && $2 == "invitation" { print $3 }')
     read -r old_id old_options <<<"$(decode "$all")"
 }
 

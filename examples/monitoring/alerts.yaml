@@ -61,7 +61,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B free for its data"
-          description: "When the disk of a member is full, writes through it are refused; when that of the leader is, all are."
+          description: "When the disk of a member is full, writes through it are refused. A leader with a full disk hands over to a member that has space."
       - alert: QuorumfsQuota
         expr: quorumfs_live_bytes > 0.8 * quorumfs_quota_bytes
         for: 5m

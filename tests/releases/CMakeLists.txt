@@ -1,4 +1,6 @@
 # Ordinary scripts on earlier releases and on this program.
 if(TARGET quorumfs)
     qfs_bats_test(releases/regressions ${CMAKE_CURRENT_SOURCE_DIR}/regressions.bats mount 3600)
+    qfs_bats_test(releases/examples ${CMAKE_CURRENT_SOURCE_DIR}/examples.bats examples 900
+        "QFS_EXAMPLES=${PROJECT_SOURCE_DIR}/examples")
 endif()
