@@ -143,7 +143,7 @@ install(FILES README.md LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY examples/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples USE_SOURCE_PERMISSIONS
     PATTERN quorumfs.key EXCLUDE) # the secret of the compose files
 install(FILES examples/systemd/quorumfs@.service examples/systemd/quorumfs-serve@.service examples/systemd/quorumfs-follow@.service
-    examples/systemd/quorumfs-join@.service examples/systemd/quorumfs-join@.timer
+    examples/systemd/quorumfs-join@.service examples/systemd/quorumfs-join@.timer examples/systemd/quorumfs-wait@.service
     DESTINATION lib/systemd/system) # where systemd looks, whatever the libdir is
 # The prefix is known only now, when it is installed: `cmake --install --prefix` may have changed it.
 install(CODE "set(program \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}/quorumfs\")
@@ -151,7 +151,7 @@ install(CODE "set(program \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}/quo
         set(program \"\\\"\${program}\\\"\")
     endif()
     foreach(unit \"lib/systemd/system\" \"${CMAKE_INSTALL_DOCDIR}/examples/systemd\")
-        foreach(name quorumfs quorumfs-serve quorumfs-follow quorumfs-join)
+        foreach(name quorumfs quorumfs-serve quorumfs-follow quorumfs-join quorumfs-wait)
             set(path \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/\${unit}/\${name}@.service\")
             file(READ \"\${path}\" text)
             string(REPLACE \"/usr/bin/quorumfs\" \"\${program}\" text \"\${text}\")

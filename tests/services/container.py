@@ -42,7 +42,7 @@ class Container:
     def enter_cgroup(self) -> None:
         (self.cgroup / "cgroup.procs").write_text(str(os.getpid()))
 
-    def boot(self) -> None:
+    def power_on(self) -> None:
         namespaces = ["--mount", "--uts", "--ipc", "--pid", "--cgroup", "--kill-child"]
         script = str(Path(__file__).parent / "container.sh")
         self.cgroup.mkdir(exist_ok=True)
@@ -53,6 +53,9 @@ class Container:
         )
         assert becomes(self.runs_systemd, 120), "systemd does not start"
         assert becomes(lambda: self.ask("systemctl show -P Version"), 120, 0.3)
+
+    def boot(self) -> None:
+        self.power_on()
         assert self.ask("systemctl is-system-running --wait"), self.run("systemctl --failed")
 
     def runs_systemd(self) -> bool:

@@ -10,7 +10,7 @@ set -euo pipefail
 make_system() { # make_system FOLDER
     chroot_make "$PWD/root" bookworm
     chroot_install "$PWD/root" systemd openssh-server sudo cron ca-certificates postfix procps \
-        netbase nginx inotify-tools fuse3
+        netbase nginx inotify-tools fuse3 libarchive13
     tar -C root --numeric-owner --exclude './var/lib/apt/lists/*' --exclude './var/cache/apt/*' \
         -cf "$1/root.tar" .
 }

@@ -6,27 +6,10 @@
 # bats file_tags=timed
 load ../lib/harness
 load ../lib/cluster
+load container
 
-setup() {
-    local cgroups archive
-    [ -z "$(ip route)" ] || fail "the container's services need a network of their own: use lib/alone.sh"
-    cgroups=$(findmnt -n -t cgroup2 -o TARGET | head -n 1)
-    [ -w "$cgroups" ] || skip "systemd needs a cgroup2 that can be written"
-    archive=$("$BATS_TEST_DIRNAME/container.sh" archive)
-    cluster_file 1
-    cd "$QFS_ROOT" || return 1
-    CGROUP=$cgroups/${QFS_ROOT##*/}
-    mkdir root
-    mount -t tmpfs -o mode=755 tmpfs root # TMPDIR may be nosuid
-    tar -C root --numeric-owner -xf "$archive"
-}
-
-teardown() {
-    [ -n "${CGROUP:-}" ] || return 0
-    [ ! -d "$CGROUP" ] || wait_until 60 find "$CGROUP" -depth -type d -delete
-    umount "$QFS_ROOT/root"
-    cluster_file_end
-}
+setup() { container_setup; }
+teardown() { container_teardown; }
 
 judge() {
     within $((${QFS_SERVICES_SECONDS:-60} + 600)) python3 -B "$BATS_TEST_DIRNAME/etc_judge.py" \
