@@ -96,6 +96,7 @@ add_library(qfs_fs STATIC
     cmd/follow/plain_confirm.c
     cmd/follow/plain_options.c
     cmd/follow/plain_plan.c
+    cmd/follow/preserved.c
     cmd/follow/remote.c
     cmd/follow/shelf.c
     cmd/follow/state_dir.c

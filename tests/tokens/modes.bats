@@ -22,7 +22,7 @@ once() { quorumfs follow --once --state state "$tree" "$@"; }
         eval "once $way --mode 644" 2>&1 | grep 'keys" has the mode 700.*--dir-mode'
         same 'the default' "$(stat -Lc %a "${way% *}/keys")" 700
         same 'said without a change' "$(eval "once $way --mode 644" 2>&1)" ''
-        same warnings "$(eval "once $way --mode 644 --dir-mode 755" 2>&1 >/dev/null)" ''
+        ends_with 0 'keys": its mode goes from 700 to 755' eval "once $way --mode 644 --dir-mode 755 >/dev/null"
     done
     same modes "$(stat -Lc %a etc etc/keys live/keys | xargs)" '751 755 755'
     ends_with 2 'bad value "644" for --dir-mode' once live --dir-mode 644
@@ -68,6 +68,94 @@ once() { quorumfs follow --once --state state "$tree" "$@"; }
     once etc --plain --preserve 2>said
     same file "$(cat etc/conf) $(stat -c '%g %a' etc/conf)" '1 33 640'
     grep 'new" was deleted, so its permissions cannot be preserved' said
+}
+
+preserving() { once etc --plain --preserve "$@"; }
+permissions() { (cd etc && stat -c '%g:%a' "$@" | xargs); }
+
+@test "--preserve keeps local permissions over a removal and a rollback" {
+    mkdir empty
+    echo 1 | tee etc/conf "$tree"/{replaced,delivered,untouched}
+    echo original >etc/replaced
+    preserving
+    chmod 600 etc/{replaced,delivered}
+    for _ in 1 2; do
+        quorumfs publish empty "$tree"
+        preserving
+        same 'what is left' "$(cat etc/*)" original
+        quorumfs rollback "$tree"
+        preserving
+        same permissions "$(permissions conf replaced delivered untouched)" '33:640 0:600 0:600 0:644'
+    done
+}
+
+@test "--preserve freezes no mode that the follower gave" {
+    install -m 600 /dev/null "$tree/copied"
+    echo placeholder >"$tree/key"
+    preserving
+    chmod 644 "$tree/copied"
+    quorumfs put "$tree/key" secret --mode 600
+    fails_with 'the reload failed' preserving --reload 'grep placeholder key'
+    same 'after a failed reload' "$(permissions copied key)" '0:600 0:644'
+    preserving
+    same 'after a good one' "$(permissions copied key)" '0:644 0:600'
+    chmod 600 etc/copied
+    preserving --mode 664 --owner 0:5
+    same 'with new options' "$(permissions conf copied key)" '33:640 0:600 5:664'
+}
+
+@test "a local mode stays local when the tree has had the same, and a stricter tree draws a warning" {
+    chgrp 0 etc/conf
+    chmod 640 "$tree/conf"
+    preserving
+    chmod 644 "$tree/conf"
+    preserving
+    same permissions "$(permissions conf)" 0:640
+    chmod 600 "$tree/conf"
+    preserving 2>&1 | grep 'keeps its local mode 640.*stricter mode 600'
+}
+
+@test "--preserve that comes or goes takes effect without a change in the tree" {
+    preserving --mode 600
+    once etc --plain --mode 600
+    same 'without it' "$(permissions conf)" 0:600
+    preserving --mode 600
+    same 'said the second time' "$(preserving --mode 600 2>&1)" ''
+    preserving
+    same 'without --mode' "$(permissions conf)" 0:644
+}
+
+@test "a --mode that equals the tree's is undone if its reload fails" {
+    chmod 700 "$tree"
+    once etc --plain
+    fails_with 'the reload failed' once etc --plain --mode 644 --reload false
+    same permissions "$(permissions conf)" 0:600
+}
+
+# bats test_tags=slow
+@test "an upgrade from 0.7.0 makes no preserved file more readable, and that release reads the state" {
+    local old
+    old=$("$QFS_LIB/release.sh" 3cb3e58f)
+    echo 1 | tee etc/equal "$tree"/{equal,key}
+    chmod 600 etc/equal "$tree/equal"
+    cp -a etc dropped
+    QUORUMFS=$old preserving
+    QUORUMFS=$old once dropped --plain --preserve
+    QUORUMFS=$old once dropped --plain
+    chmod 644 "$tree/equal"
+    chmod 600 "$tree/key"
+    preserving
+    once dropped --plain
+    same upgraded "$(permissions conf equal key ../dropped/conf)" '33:640 0:600 0:600 33:640'
+    echo 2 | tee "$tree"/{conf,key}
+    QUORUMFS=$old preserving
+    same 'back on 0.7.0' "$(<etc/conf) $(permissions conf key)" '2 33:640 0:600'
+}
+
+@test "publish warns when it opens a directory" {
+    mkdir -p src/private
+    mkdir -m 700 "$tree/private"
+    quorumfs publish src "$tree" 2>&1 | grep 'more users can read the files in .*private": .* 700 to 755'
 }
 
 @test "a replaced file keeps its SELinux label, and so does an original that comes back" {
@@ -133,8 +221,10 @@ once() { quorumfs follow --once --state state "$tree" "$@"; }
     once etc --plain --mode 640
     refused '0:0 640'
     chmod 755 "$tree"
+    chgrp 33 etc/conf
     once etc --plain --preserve
-    refused '0:0 640' --mode 600
+    refused '0:33 640' --mode 600
+    refused '0:33 640'
 }
 
 @test "a new --owner is undone if its reload fails" {

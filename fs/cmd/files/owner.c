@@ -76,11 +76,15 @@ static bool has_other_group(const struct stat *was, const struct stat *is)
 
 bool owner_has_more_readers(const struct stat *was, const struct stat *is)
 {
-    if (!S_ISREG(was->st_mode) || !S_ISREG(is->st_mode))
+    /* Who may search a directory can read the files in it, even without listing them. */
+    const mode_t group = S_ISDIR(is->st_mode) ? S_IXGRP : S_IRGRP;
+    const mode_t others = S_ISDIR(is->st_mode) ? S_IXOTH : S_IROTH;
+
+    if (S_ISLNK(is->st_mode) || (was->st_mode & S_IFMT) != (is->st_mode & S_IFMT))
         return false;
-    if (is->st_mode & ~was->st_mode & (S_IRGRP | S_IROTH))
+    if (is->st_mode & ~was->st_mode & (group | others))
         return true;
-    return is->st_mode & S_IRGRP && !(was->st_mode & S_IROTH) && has_other_group(was, is);
+    return is->st_mode & group && !(was->st_mode & others) && has_other_group(was, is);
 }
 
 void owner_warn_of_file(struct client *c, const char *path, const struct stat *was,
@@ -90,7 +94,8 @@ void owner_warn_of_file(struct client *c, const char *path, const struct stat *w
                                                                  was->st_gid, is->st_gid)
                                                  : "";
 
-    client_warn("more users can read \"%s\"%s: its mode goes from %03o to %03o%s; %s", path,
+    client_warn("more users can read %s\"%s\"%s: its mode goes from %03o to %03o%s; %s",
+                S_ISDIR(is->st_mode) ? "the files in " : "", *path ? path : ".",
                 n > 1 ? client_format(c, " (and %zu more)", n - 1) : "", was->st_mode & 0777,
                 is->st_mode & 0777, group, advice);
 }

@@ -112,6 +112,9 @@ static int compare_revision(struct follower *f, int64_t rev, struct attempt *a)
         built_filter(&f->mirror, &a->k);
     if (!status && a->new.listing)
         modes_warn_of_closing(a);
+    /* New options take the way of a new revision, so that a failed reload undoes them. */
+    if (!status && a->k.changes.n == 0 && plain_has_new_options(&f->plain))
+        changes_add(&a->k.changes, s->path, CHANGE_CHANGED, S_IFDIR);
     changes_prefetch(&a->new, &a->k.changes);
     return status;
 }

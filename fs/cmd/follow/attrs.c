@@ -35,6 +35,14 @@ ssize_t attrs_get(const struct side_entry *e, const char *name, char *value)
     return len;
 }
 
+uint64_t attrs_acl_hash(const struct side_entry *e)
+{
+    char acl[XATTR_SIZE_MAX];
+    const ssize_t len = attrs_get(e, ACL_XATTR, acl);
+
+    return len > 0 ? listing_hash(acl, (size_t)len) : 0;
+}
+
 static int unless_absent(int error)
 {
     return error == ENODATA || error == ENOTSUP ? 0 : error;

@@ -314,7 +314,7 @@ static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for
     int status;
 
     if (!f->plain.c && !f->refusal.len)
-        owner_warn_of_readers(k, k->old, "--mode sets another one");
+        owner_warn_of_readers(k, k->old, "--mode or --dir-mode sets another one");
     await_end_of_second(take_restored_second(f));
     status = mirror_prepare(m, k, rev);
     if (!status) {

@@ -20,6 +20,7 @@
 #include "fs/cmd/follow/attrs.h"
 #include "fs/cmd/follow/clone.h"
 #include "fs/cmd/follow/plain_internal.h"
+#include "fs/cmd/follow/preserved.h"
 #include "fs/cmd/follow/state_dir.h"
 #include "fs/cmd/follow/walk.h"
 #include "store/base/failpoint.h"
@@ -171,8 +172,7 @@ static int copy_file(struct install *in, const struct side_entry *from, const st
     return error ? error : clone_put(to, st, &in->content);
 }
 
-/* With its owner, as far as this user may give it. */
-static int stat_original(const struct side_entry *e, struct stat *st)
+int plain_stat_original(const struct side_entry *e, struct stat *st)
 {
     if (fstatat(e->dir, e->name, st, AT_SYMLINK_NOFOLLOW))
         return errno;
@@ -199,7 +199,7 @@ static int copy_with_access(struct install *in, const struct side_entry *from,
 }
 
 /* A follower that the policy does not let relabel still has to deliver. */
-static void keep_label(const struct side_entry *from, const struct side_entry *to)
+void plain_keep_label(const struct side_entry *from, const struct side_entry *to)
 {
     const int error = attrs_copy_label(from, to);
 
@@ -213,12 +213,12 @@ static int copy_original(struct install *in, const struct side_entry *from,
     static const char *const marks[] = {PLAIN_XATTR, PLAIN_PATH_XATTR};
     char value[XATTR_SIZE_MAX];
     struct stat st;
-    int error = stat_original(from, &st);
+    int error = plain_stat_original(from, &st);
 
     if (!error)
         error = copy_with_access(in, from, to, from, st);
     if (!error)
-        keep_label(from, to);
+        plain_keep_label(from, to);
     for (size_t i = 0; !error && i < sizeof marks / sizeof *marks; i++) {
         const ssize_t len = attrs_get(from, marks[i], value);
 
@@ -234,7 +234,7 @@ static bool is_saved(struct install *in, const char *path, int64_t saved)
     struct side_entry from;
     struct stat st, found;
 
-    return !side_find(&in->target, path, &from) && !stat_original(&from, &st) &&
+    return !side_find(&in->target, path, &from) && !plain_stat_original(&from, &st) &&
            !lstat(to.name, &found) && plain_is_same(in, &from, &to, &st, &found);
 }
 
@@ -276,7 +276,7 @@ static int restore_original(struct install *in, const struct manifest_entry *x,
                             const struct side_entry *e)
 {
     const struct side_entry temporary = {.dir = e->dir, .name = temporary_name(in, x->path)};
-    struct stat replaced;
+    struct stat replaced, local;
     int error = copy_original(
         in, &(struct side_entry){.dir = AT_FDCWD, .name = plain_saved_path(in, x->saved, x->path)},
         &temporary);
@@ -287,8 +287,15 @@ static int restore_original(struct install *in, const struct manifest_entry *x,
         return error;
     if (!fstatat(e->dir, e->name, &replaced, AT_SYMLINK_NOFOLLOW))
         clone_outdate(&temporary, &replaced, &in->p->restored_s);
+    /* The permissions of the original must not supersede those that were chosen later. */
+    if (preserved_find_local(in, x->path, &local))
+        preserved_note_staged(in, x->path, &temporary);
+    else
+        preserved_forget_given(in, x->path);
+    preserved_flush(in);
     if (renameat(e->dir, temporary.name, e->dir, e->name))
         return errno;
+    preserved_note_renamed(in, x->path);
     note_change(in, x->path);
     return 0;
 }
@@ -314,6 +321,8 @@ static int remove_name(struct install *in, const struct manifest_entry *x)
         error = errno;
     if (!error && !x->is_directory)
         note_change(in, x->path);
+    if (!error || error == ENOENT)
+        preserved_forget_given(in, x->path);
     return error == ENOENT || error == ENOTEMPTY || error == EEXIST || error == EISDIR ||
                    error == ENOTDIR
                ? 0
@@ -338,7 +347,7 @@ static int stage(struct install *in, const struct step *s)
         return error;
     if (S_ISDIR(s->wanted.st_mode))
         return make_directory(in, s, &to);
-    model = s->model == MODEL_REMOVED ? plain_removed_entry(in, s->path) : to;
+    model = to;
     if (s->model == MODEL_PATH)
         model = (struct side_entry){.dir = AT_FDCWD, .name = s->model_path};
     to.name = temporary_name(in, s->path);
@@ -347,9 +356,11 @@ static int stage(struct install *in, const struct step *s)
         error = s->model ? copy_with_access(in, &from, &to, &model, s->wanted)
                          : copy_file(in, &from, &to, &s->wanted);
     if (!error && S_ISREG(s->wanted.st_mode) && (s->model || S_ISREG(s->found)))
-        keep_label(&model, &to);
+        plain_keep_label(&model, &to);
     if (!error)
         mark(in, &to, s->path);
+    if (!error && !s->model)
+        preserved_note_staged(in, s->path, &to);
     return error;
 }
 
@@ -369,6 +380,10 @@ static int rename_into_place(struct install *in, const struct step *s)
     if ((S_ISDIR(s->found) && unlinkat(e.dir, e.name, AT_REMOVEDIR)) ||
         renameat(e.dir, temporary_name(in, s->path), e.dir, e.name))
         return errno;
+    if (s->model)
+        preserved_forget_given(in, s->path);
+    else
+        preserved_note_renamed(in, s->path);
     note_change(in, s->path);
     clock_gettime(CLOCK_REALTIME, &times[1]);
     (void)utimensat(e.dir, e.name, times, AT_SYMLINK_NOFOLLOW);
@@ -481,6 +496,7 @@ static int change_names(struct install *in)
     if (!in->p->watch.is_on) /* else no directory is removed */
         manifest_sort(&in->p->manifest);
     take_steps(in, stage);
+    preserved_flush(in);
     remove_unwanted(in, true);
     take_steps(in, rename_into_place);
     remove_unwanted(in, false);
@@ -539,36 +555,6 @@ static int save_originals(struct install *in, int64_t *saved)
         client_warn("the files that are replaced are saved in \"%s\"",
                     plain_saved_path(in, *saved, ""));
     return 0;
-}
-
-static int save_if_file(struct install *in, const char *path)
-{
-    const struct side_entry to = plain_removed_entry(in, path);
-    struct side_entry from;
-    struct stat st;
-    int error = side_stat(&in->target, path, &from, &st);
-
-    if (!error && S_ISREG(st.st_mode)) {
-        make_parents_unflushed(in->p->c, to.name);
-        error = copy_original(in, &from, &to);
-    }
-    if (!error || error == ENOENT)
-        return 0;
-    (void)unlink(to.name);
-    return plain_fail(in, "save", path, error);
-}
-
-static int save_removed(struct install *in)
-{
-    int status = 0;
-
-    for (size_t i = 0; !status && i < in->n_steps; i++)
-        if (!S_ISREG(in->steps[i].wanted.st_mode) || !in->p->opt->preserves)
-            status = save_if_file(in, in->steps[i].path);
-    for (const struct manifest_entry *x = plain_first_removable(in); !status && x; x = x->hh.next)
-        if (!x->is_wanted)
-            status = save_if_file(in, x->path);
-    return status;
 }
 
 static int save_manifest(struct plain *p)
@@ -648,6 +634,7 @@ void plain_install_end(struct install *in)
     for (size_t i = 0; i < in->n_steps; i++)
         free(in->steps[i].path);
     free(in->steps);
+    side_forget(&in->good);
     side_close(&in->copy);
     side_close(&in->target);
     buf_fini(&in->content);
@@ -666,6 +653,7 @@ static int install(struct plain *p, const struct mirror *m, const struct compari
         dir_watch_stop(&p->watch);
     status = plain_install_begin(p, &in);
     in.is_way_back = is_way_back;
+    in.good = mirror_side(m, "");
     if (!status && p->manifest.is_dirty)
         remove_temporaries(&in);
     if (!status && (in.copy.root = openat(m->fd, MIRROR_DATA, OPEN_DIRECTORY)) < 0)
@@ -674,8 +662,8 @@ static int install(struct plain *p, const struct mirror *m, const struct compari
         status = p->watch.is_on ? plain_plan_changes(&in, k) : plain_plan(&in);
     if (!status && !is_way_back)
         status = plain_check_pinned(&in);
-    if (!status && !is_way_back && (p->opt->preserves || p->good_preserves))
-        status = save_removed(&in);
+    if (!status)
+        status = preserved_record_found(&in);
     if (!status)
         plain_warn_of_readers(&in);
     if (!status)

@@ -51,6 +51,9 @@ int plain_uninstall(struct plain *p, bool *has_changed, bool *has_restored);
 void plain_confirm(struct plain *p, const struct mirror *m);
 /* In its place, if DIR does not equal the copy: no reload is owed, and no file counts as right. */
 void plain_note_reload(struct plain *p);
+/* Whether the good copy has to be installed again, because --preserve or --mode has come or gone.
+ */
+bool plain_has_new_options(const struct plain *p);
 /* Records that the present options are those of the good copy. */
 void plain_save_options(struct plain *p, const struct mirror *m);
 

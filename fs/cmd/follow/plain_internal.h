@@ -8,24 +8,18 @@
 #define PLAIN_XATTR "user.quorumfs.follower"  /* of an installed file: the state directory */
 #define PLAIN_PATH_XATTR "user.quorumfs.path" /* and a hash of DIR and its path there */
 
-/* With --preserve, this folder of the state has the files that a revision has removed, until its
- * reload has worked. The way back takes their permissions from there. It also has the replaced
- * files if --preserve has just been dropped. */
+/* Release 0.7.0 kept removed files in this folder of the state until the reload had worked. If it
+ * was interrupted, the way back takes their permissions from there. */
 #define PLAIN_REMOVED "removed"
 
 struct step {
     char *path; /* owned */
     struct stat wanted;
-    mode_t found;    /* the type of what is there; 0: nothing */
-    bool is_foreign; /* the manifest lacks the name */
-    bool is_same;    /* the name only has to be listed */
-    enum {
-        MODEL_NONE,
-        MODEL_FOUND,
-        MODEL_REMOVED,
-        MODEL_PATH
-    } model;                /* whose permissions --preserve gives it */
-    const char *model_path; /* a saved original, or the target of a link */
+    mode_t found;                                       /* the type of what is there; 0: nothing */
+    bool is_foreign;                                    /* the manifest lacks the name */
+    bool is_same;                                       /* the name only has to be listed */
+    enum { MODEL_NONE, MODEL_FOUND, MODEL_PATH } model; /* whose permissions --preserve gives it */
+    const char *model_path; /* a record, a saved original, or the target of a link */
     bool has_failed;
     uint64_t source;
 };
@@ -33,10 +27,12 @@ struct step {
 struct install {
     struct plain *p;
     struct side copy, target;
+    struct side good;   /* the good copy; its root is borrowed */
     struct step *steps; /* owned; a directory comes before what is in it */
     size_t n_steps, cap_steps;
     struct buf content, other;
     bool is_way_back;
+    bool has_unflushed_records, has_warned_of_records; /* see preserved.h */
     bool may_remove; /* else `is_wanted` of the manifest's entries means nothing */
     int status;      /* of the steps so far */
 };
@@ -50,6 +46,9 @@ void plain_want_all(struct install *in, bool is_wanted);
 struct manifest_entry *plain_first_removable(const struct install *in);
 /* Whether some follower has written the file under this path. */
 bool plain_is_marked(struct install *in, const struct side_entry *e, const char *path);
+/* With its owner, as far as this user may give it. 0 or an errno. */
+int plain_stat_original(const struct side_entry *e, struct stat *st);
+void plain_keep_label(const struct side_entry *from, const struct side_entry *to);
 
 /* These change nothing but the manifest in memory. 0 or an exit status. */
 int plain_plan(struct install *in);
@@ -58,7 +57,6 @@ int plain_plan_changes(struct install *in, const struct comparison *k);
 int plain_check_pinned(struct install *in);
 void plain_warn_of_readers(struct install *in);
 const char *plain_saved_path(struct install *in, int64_t saved, const char *path);
-struct side_entry plain_removed_entry(struct install *in, const char *path);
 /* Fails if another follower has one of the new names. */
 int plain_check_claims(struct install *in);
 

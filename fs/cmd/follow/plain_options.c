@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "fs/cmd/base/symlinks.h"
+#include "fs/cmd/follow/clone.h"
 #include "fs/cmd/follow/plain_internal.h"
 #include "fs/cmd/follow/state_dir.h"
 #include "fs/cmd/follow/walk.h"
@@ -47,6 +48,12 @@ void plain_load_options(struct plain *p, const struct mirror *m)
                              mirror_side(m, "").root, m->good);
 }
 
+bool plain_has_new_options(const struct plain *p)
+{
+    return p->c &&
+           (p->good_preserves != p->opt->preserves || p->good_has_mode != (p->opt->file_mode != 0));
+}
+
 void plain_save_options(struct plain *p, const struct mirror *m)
 {
     const char *path, *old, *record;
@@ -62,4 +69,6 @@ void plain_save_options(struct plain *p, const struct mirror *m)
         return;
     if ((old && unlink(path)) || symlink(record, path))
         client_warn("cannot write to \"%s\": %s", p->state, strerror(errno));
+    if (!p->good_preserves)
+        (void)clone_remove(AT_FDCWD, client_format(p->c, "%s/" STATE_DIR_PERMISSIONS, p->state));
 }

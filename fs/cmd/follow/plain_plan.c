@@ -15,6 +15,7 @@
 #include "fs/cmd/files/owner.h"
 #include "fs/cmd/follow/edits.h"
 #include "fs/cmd/follow/plain_internal.h"
+#include "fs/cmd/follow/preserved.h"
 #include "fs/cmd/follow/state_dir.h"
 #include "fs/cmd/follow/walk.h"
 
@@ -90,13 +91,6 @@ static int check_type(struct install *in, const char *path, const struct step *s
                        full_path(in, path), changes_type_name(s->wanted.st_mode));
 }
 
-struct side_entry plain_removed_entry(struct install *in, const char *path)
-{
-    return (struct side_entry){
-        .dir = AT_FDCWD,
-        .name = client_format(in->p->c, "%s/" PLAIN_REMOVED "/%s", in->p->state, path)};
-}
-
 /* Returns the regular file that `name` is, or that it leads to as a link at `path` of DIR; or NULL.
  * The mode in `st` lacks the rights that the directories of a link's target deny. */
 static const char *file_behind(struct install *in, const char *path, const char *name,
@@ -121,32 +115,58 @@ static const char *file_behind(struct install *in, const char *path, const char 
     return name;
 }
 
-static void preserve(struct install *in, const char *path, const struct stat *found, struct step *s)
+/* For a name that is no regular file now, and has no local permissions on record. */
+static const char *find_other_model(struct install *in, const char *path, const struct stat *found,
+                                    const struct step *s, struct stat *model)
 {
     const struct manifest_entry *known = manifest_find(&in->p->manifest, path);
+    const bool is_own_link =
+        S_ISLNK(s->found) && known && (!known->target || known->target == edits_stamp(path, found));
+    const char *file = NULL;
+
+    if (is_own_link && preserved_was_given(in, path))
+        return NULL;
+    if (S_ISLNK(s->found))
+        file = file_behind(in, path, full_path(in, path), model);
+    if (!file && known && known->saved)
+        file = file_behind(in, path, plain_saved_path(in, known->saved, path), model);
+    if (!file && (S_ISLNK(s->found) || (known && known->target && !s->found)))
+        client_warn("\"%s\" %s, so its permissions cannot be preserved: it gets the mode %03o",
+                    full_path(in, path),
+                    s->found ? "leads to no file that the follower can see" : "was deleted",
+                    s->wanted.st_mode & 0777);
+    return file;
+}
+
+/* Whoever closes a file in the tree may be about to put a secret into it. */
+static void warn_if_left_open(struct install *in, const char *path, mode_t local)
+{
+    struct side_entry e;
+    struct stat was, is;
+
+    if (!side_stat(&in->good, path, &e, &was) && !side_stat(&in->copy, path, &e, &is) &&
+        S_ISREG(was.st_mode) && local & was.st_mode & ~is.st_mode & (S_IRGRP | S_IROTH))
+        client_warn("\"%s\" keeps its local mode %03o because of --preserve, although it would now "
+                    "get the stricter mode %03o",
+                    full_path(in, path), local & 0777, is.st_mode & 0777);
+}
+
+static void preserve(struct install *in, const char *path, const struct stat *found, struct step *s)
+{
     struct stat model = {0};
 
-    if (in->is_way_back && !lstat(plain_removed_entry(in, path).name, &model) &&
-        S_ISREG(model.st_mode)) {
-        s->model = MODEL_REMOVED;
-    } else if (S_ISREG(s->found)) {
+    if (S_ISREG(s->found) && !preserved_is_given(in, path)) {
         s->model = MODEL_FOUND;
         model = *found;
     } else {
-        if (S_ISLNK(s->found))
-            s->model_path = file_behind(in, path, full_path(in, path), &model);
-        if (!s->model_path && known && known->saved)
-            s->model_path = file_behind(in, path, plain_saved_path(in, known->saved, path), &model);
-        s->model = s->model_path ? MODEL_PATH : MODEL_NONE;
+        s->model_path = preserved_find_local(in, path, &model);
+        if (!s->model_path && !S_ISREG(s->found))
+            s->model_path = find_other_model(in, path, found, s, &model);
+        if (!s->model_path)
+            return;
+        s->model = MODEL_PATH;
     }
-    if (!s->model) {
-        if (S_ISLNK(s->found) || (known && known->target && !s->found))
-            client_warn("\"%s\" %s, so its permissions cannot be preserved: it gets the mode %03o",
-                        full_path(in, path),
-                        s->found ? "leads to no file that the follower can see" : "was deleted",
-                        s->wanted.st_mode & 0777);
-        return;
-    }
+    warn_if_left_open(in, path, model.st_mode);
     s->wanted.st_mode = compare_plain_mode(model.st_mode);
     s->wanted.st_uid = model.st_uid;
     s->wanted.st_gid = model.st_gid;
@@ -163,6 +183,16 @@ static void choose_owner(const struct install *in, struct stat *wanted)
         wanted->st_uid = owner->uid;
     if (!in->is_way_back || owner->gid == OWNER_ANY)
         wanted->st_gid = owner->gid;
+}
+
+/* The stamps cover all options but --preserve. */
+static bool is_up_to_date(const struct install *in, const struct manifest_entry *known,
+                          const struct step *s, const struct stat *found)
+{
+    if (!in->is_way_back && S_ISREG(s->found) && in->p->opt->preserves != in->p->good_preserves)
+        return false;
+    return s->found && known->source == s->source &&
+           known->target == edits_stamp(known->path, found);
 }
 
 /* `level` comes with `denied` of the directory above, and gets that of the name itself. */
@@ -198,8 +228,7 @@ static int plan_one(struct level *level, bool *is_directory)
         s.is_foreign = true;
     if (known)
         known->is_wanted = true;
-    if (known ? s.found && known->source == s.source && known->target == edits_stamp(path, &found)
-              : S_ISDIR(s.found))
+    if (known ? is_up_to_date(in, known, &s, &found) : S_ISDIR(s.found))
         return 0;
     if ((in->p->opt->preserves || (in->is_way_back && in->p->good_preserves)) &&
         S_ISREG(s.wanted.st_mode))
@@ -318,6 +347,15 @@ int plain_plan_changes(struct install *in, const struct comparison *k)
     return plain_plan(in);
 }
 
+static const char *advice_for(const struct install *in, const struct step *s)
+{
+    if (S_ISDIR(s->wanted.st_mode))
+        return "--dir-mode (DIR_MODE) sets another one";
+    if (in->p->opt->preserves)
+        return "--preserve keeps only permissions that were set on this machine";
+    return "--mode (FILE_MODE) sets another one, and --preserve (PRESERVE=yes) keeps a local one";
+}
+
 void plain_warn_of_readers(struct install *in)
 {
     const struct step *first = NULL;
@@ -326,7 +364,7 @@ void plain_warn_of_readers(struct install *in)
     size_t n = 0;
 
     for (const struct step *s = in->steps; s && s < in->steps + in->n_steps; s++) {
-        if (!s->found || !S_ISREG(s->wanted.st_mode) || side_stat(&in->target, s->path, &e, &was))
+        if (!s->found || side_stat(&in->target, s->path, &e, &was))
             continue;
         if (S_ISLNK(was.st_mode) && !file_behind(in, s->path, full_path(in, s->path), &was))
             continue;
@@ -337,7 +375,7 @@ void plain_warn_of_readers(struct install *in)
     }
     if (first)
         owner_warn_of_file(in->p->c, full_path(in, first->path), &first_was, &first->wanted, n,
-                           "--preserve (PRESERVE=yes) prevents that");
+                           advice_for(in, first));
 }
 
 static int check_pinned(struct install *in, const char *doing, const char *path)

@@ -132,8 +132,9 @@ struct sweep {
 static int sweep_one(void *data, int dir, const char *name)
 {
     static const char shelf[] = "." STATE_DIR_COPY ".quorumfs";
-    static const char *const names[] = {"manifest", "removed",      STATE_DIR_OPTIONS,
-                                        shelf,      STATE_DIR_COPY, TARGET};
+    static const char *const names[] = {
+        "manifest",     "removed", STATE_DIR_OPTIONS, STATE_DIR_PERMISSIONS, shelf,
+        STATE_DIR_COPY, TARGET};
     const struct sweep *s = data;
     const char *state = client_format(s->c, "%s/%s", s->parent, name);
     struct stat st;

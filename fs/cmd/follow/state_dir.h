@@ -7,8 +7,9 @@
 
 #include "fs/cmd/base/client.h"
 
-#define STATE_DIR_OPTIONS "options" /* see plain_options.c */
-#define STATE_DIR_COPY "copy"       /* the mirror of --plain, which its follower keeps locked */
+#define STATE_DIR_OPTIONS "options"         /* see plain_options.c */
+#define STATE_DIR_PERMISSIONS "permissions" /* see preserved.c */
+#define STATE_DIR_COPY "copy" /* the mirror of --plain, which its follower keeps locked */
 
 /* An absolute path that belongs to `dir` and to `name`, below --state or its default. NULL: this
  * user has no home. */
