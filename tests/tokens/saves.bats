@@ -58,6 +58,30 @@ is_undone() {
 @test "a run of sed -i is undone" { is_undone sed -i.bak s/good/bad/ "$D/site" "$D/other"; }
 @test "a run of install is undone" { is_undone install -m 640 bad/site "$D/site"; }
 
+@test "a file that is written and then renamed into place is undone whole" {
+    is_undone env -C "$D" sh -c 'sed s/good/bad/ site >t && mv t site'
+    for save in 't=$(mktemp -p .) && echo bad >$t && chmod 644 $t && mv $t site' \
+        'echo bad >t && mv t new' 'ln -s other t && mv -T t site' 'echo bad >t && mv -b t site'; do
+        env -C "$D" sh -c "$save"
+        same warnings "$(quorumfs rollback "$D" 2>&1 >/dev/null)" ''
+        diff -r good "$D"
+    done
+}
+
+@test "the rename of an older file is undone without its last edit" {
+    echo edited >"$D/old"
+    mv "$D"/{old,site}
+    quorumfs rollback "$D" 2>&1 | grep 'old" comes back'
+    same contents "$(<"$D/old") $(<"$D/site")" 'edited good'
+}
+
+@test "rollback warns if it undoes only the last change of a process" {
+    local before
+    before=$(<"$M1/.quorum/revision")
+    echo bad | tee "$D"/{site,other,old}
+    quorumfs rollback "$D" 2>&1 | grep "only the last of several changes.*(tee).* revision $before\$"
+}
+
 @test "a save of vim is undone if its backup has another name: by a link, or since the name is taken" {
     mkdir good/enabled
     ln -s ../site good/enabled/link

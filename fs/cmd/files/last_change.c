@@ -113,9 +113,10 @@ static int is_change(struct history *h, size_t first, size_t end, bool *out)
 
 struct extent { /* indexes of events */
     size_t first, end;
-    size_t uncertain_end; /* of what may belong to it too */
-    bool is_mixed;        /* with a change by another process */
-    const char *file;     /* that it has given a content; NULL: none */
+    size_t uncertain_end;  /* of what may belong to it too */
+    bool is_mixed;         /* with a change by another process */
+    const char *file;      /* that it has given a content; NULL: none */
+    const char *temporary; /* that it has renamed to `file`; NULL: none */
 };
 
 /* Appends the revision at the index `at`. `foreign` has the indexes of those that others have made
@@ -147,6 +148,7 @@ static int find_extent(struct history *h, size_t first, struct extent *x)
     if (!save_begin(&save, &step))
         return 0;
     x->file = save.file;
+    x->temporary = save.temporary;
     for (size_t at = x->end; n < FOREIGN_MAX; at = events_end_of_revision(&h->events, at)) {
         int status = read_step_before(h, at, &step);
         const struct event *e = &h->events.list[at];
@@ -159,6 +161,7 @@ static int find_extent(struct history *h, size_t first, struct extent *x)
         case SAVE_STEP:
             step = *e;
             x->file = save.file;
+            x->temporary = save.temporary;
             status = extend(h, x, at, foreign, n);
             if (status)
                 return status;
@@ -202,22 +205,113 @@ static const char *list_choices(struct history *h, size_t first, size_t end)
     return text;
 }
 
-static int is_missing_or_empty(struct client *c, const char *path, int64_t rev, bool *out)
+/* `st` gets the mode 0 if the path is missing. */
+static int stat_at(struct client *c, const char *path, int64_t rev, struct stat *st)
 {
     struct side tree = {.root = -1, .top = ""};
     struct side_entry e;
-    struct stat st;
     const int status = revision_open(c, rev, path, 0, &tree);
     int error;
 
     if (status)
         return status;
-    error = side_stat(&tree, path, &e, &st);
+    error = side_stat(&tree, path, &e, st);
     side_close(&tree);
-    *out = error == ENOENT || (!error && S_ISREG(st.st_mode) && st.st_size == 0);
+    if (error)
+        *st = (struct stat){0};
     if (!error || error == ENOENT)
         return 0;
     return client_fail(c, "cannot look at \"%s\": %s", path, client_strerror(error));
+}
+
+static int64_t revision_before(const struct history *h, const struct extent *x)
+{
+    return events_revision_before(&h->events.list[x->end - 1]);
+}
+
+/* Extends a save over the recent writes of its temporary file by other processes, as in
+ * `COMMAND >t && mv t f`. `st` comes with that file as it was before the save, and is kept so. */
+static int extend_over_temporary(struct history *h, struct extent *x, struct stat *st)
+{
+    struct event step = h->events.list[x->end - 1];
+    size_t foreign[FOREIGN_MAX], n = 0, at = x->end;
+    int status = 0;
+
+    for (int i = 0; !status && st->st_mode && i < FOREIGN_MAX; i++) {
+        const struct event *e;
+
+        status = read_step_before(h, at, &step);
+        e = &h->events.list[at];
+        if (status || at == h->events.n || is_long_before(e, &step))
+            break;
+        if (strcmp(e->path, x->temporary) != 0) {
+            foreign[n++] = at;
+        } else if (*e->cause || e->old_path ||
+                   (e->has_writer && step.has_writer && e->member != step.member)) {
+            break;
+        } else {
+            step = *e;
+            status = extend(h, x, at, foreign, n);
+            n = 0;
+            if (!status)
+                status = stat_at(h->c, x->temporary, revision_before(h, x), st);
+        }
+        at = events_end_of_revision(&h->events, at);
+    }
+    return status;
+}
+
+/* A file is temporary only if it was created just before its rename. If that replaces nothing, it
+ * may as well be an ordinary rename, so nothing else may have changed in between. */
+static int add_temporary(struct history *h, struct extent *x, struct last_change *out)
+{
+    struct extent longer = *x;
+    struct stat source = {0}, replaced = {0};
+    int status;
+
+    if (!x->temporary || !path_is_within(x->temporary, h->path) ||
+        !path_is_within(x->file, h->path))
+        return 0;
+    status = stat_at(h->c, x->temporary, revision_before(h, x), &source);
+    if (status || !source.st_mode || S_ISDIR(source.st_mode))
+        return status;
+    status = stat_at(h->c, x->file, revision_before(h, x), &replaced);
+    if (!status)
+        status = extend_over_temporary(h, &longer, &source);
+    if (status || longer.end == x->end)
+        return status;
+    if (!source.st_mode && (replaced.st_mode || (!longer.is_mixed && x->end == x->first + 1)))
+        *x = longer;
+    else
+        out->temporary = client_format(h->c, "%s", x->temporary);
+    return 0;
+}
+
+/* Looks for what the same process has changed just before, as `patch` does with several files. */
+static int check_writer(struct history *h, const struct extent *x, struct last_change *out)
+{
+    struct event step = h->events.list[x->first];
+    bool has_more = false;
+    size_t at = x->end;
+    int status = 0;
+
+    if (!save_has_same_writer(&step, &step)) /* it is a transaction, or its writer is hidden */
+        return 0;
+    for (int i = 0; !status && i < FOREIGN_MAX; i++, at = events_end_of_revision(&h->events, at)) {
+        status = read_step_before(h, at, &step);
+        if (status || at == h->events.n || is_long_before(&h->events.list[at], &step))
+            break;
+        if (!save_has_same_writer(&h->events.list[at], &step))
+            continue;
+        step = h->events.list[at];
+        if (!has_more)
+            status = is_change(h, at, events_end_of_revision(&h->events, at), &has_more);
+    }
+    if (has_more) {
+        out->writer = client_format(h->c, "%s", step.command);
+        out->before_writer = events_revision_before(&step);
+    }
+    return status;
 }
 
 /* Many programs remove or empty a file, or create it empty, before they write it. Both that state
@@ -235,9 +329,11 @@ static int check_beginning(struct history *h, const struct extent *x, struct las
     int status = 0;
 
     for (size_t i = 0, at = 0; i < STEPS_MAX; i++, at = events_end_of_revision(&own.events, at)) {
-        bool is_blank = false;
+        struct stat st = {0};
+        bool is_blank;
 
-        status = is_missing_or_empty(h->c, x->file, before, &is_blank);
+        status = stat_at(h->c, x->file, before, &st);
+        is_blank = !st.st_mode || (S_ISREG(st.st_mode) && st.st_size == 0);
         if (!status && is_blank)
             status = read_step_before(&own, at, &step);
         if (status || !is_blank || at == own.events.n ||
@@ -263,15 +359,15 @@ static int check_beginning(struct history *h, const struct extent *x, struct las
 static int describe(struct history *h, const struct extent *x, struct last_change *out)
 {
     bool is_uncertain = false;
-    const int status =
+    int status =
         x->uncertain_end > x->end ? is_change(h, x->end, x->uncertain_end, &is_uncertain) : 0;
 
-    out->before = events_revision_before(&h->events.list[x->end - 1]);
+    out->before = revision_before(h, x);
     if (x->is_mixed || is_uncertain)
         out->choices = list_choices(h, x->first, is_uncertain ? x->uncertain_end : x->end);
     else if (!status && x->file && path_is_within(x->file, h->path))
-        return check_beginning(h, x, out);
-    return status;
+        status = check_beginning(h, x, out);
+    return status || out->choices || out->emptied ? status : check_writer(h, x, out);
 }
 
 /* ---- The last one ---- */
@@ -286,7 +382,10 @@ static int search(struct history *h, struct last_change *out)
 
         if (status || x.end == h->events.n)
             return status;
+        out->temporary = NULL;
         status = find_extent(h, x.end, &x);
+        if (!status)
+            status = add_temporary(h, &x, out);
         if (!status)
             status = is_change(h, x.first, x.end, &found);
         if (status || found)

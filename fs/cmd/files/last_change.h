@@ -10,6 +10,10 @@ struct last_change {
     const char *choices; /* NULL, unless that is in doubt: then the revisions that may be meant */
     const char *emptied; /* NULL, or a file that is empty at `before` because of the same process */
     int64_t before_emptied;
+    const char
+        *temporary; /* NULL, or a file that was written just before its rename, and comes back */
+    const char *writer; /* NULL, or the command whose process has also made changes just before */
+    int64_t before_writer; /* the revision before those */
 };
 
 /* These return 0 or an exit status. */

@@ -224,6 +224,23 @@ static int open_named_revision(struct copy *p)
     return status ? status : open_source(p);
 }
 
+/* Names what stays, although the user may take it for a part of the last change. */
+static void warn_of_rest(const struct last_change *last)
+{
+    if (last->emptied)
+        client_warn("\"%s\" goes back to being empty, as its writer had left it just before; to "
+                    "undo that too, name revision %" PRId64,
+                    last->emptied, last->before_emptied);
+    if (last->temporary)
+        client_warn("\"%s\" comes back as it was written just before its rename; if it is a "
+                    "temporary file, remove it",
+                    last->temporary);
+    if (last->writer)
+        client_warn("this undoes only the last of several changes by one process (%s); the earlier "
+                    "ones came after revision %" PRId64,
+                    last->writer, last->before_writer);
+}
+
 static int open_last_change(struct copy *p)
 {
     struct client *c = p->c;
@@ -247,10 +264,8 @@ static int open_last_change(struct copy *p)
     p->touched = (struct patch){.c = c, .path = p->path, .skips_swap_files = true};
     if (c->option[CLIENT_NOW])
         status = last_change_check_no_undo(c, p->path, last.before);
-    if (!status && last.emptied)
-        client_warn("\"%s\" goes back to being empty, as its writer had left it just before; to "
-                    "undo that too, name revision %" PRId64,
-                    last.emptied, last.before_emptied);
+    if (!status)
+        warn_of_rest(&last);
     if (!status)
         status = revision_head(c, &head);
     if (!status)
