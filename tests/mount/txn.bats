@@ -549,6 +549,8 @@ E2
     done <<'E2'
 version f
 absent ./f
+absent .quorum/locks/x
+version /.quorum = 0
 exists d/../f
 version f/.. = 0
 version f 3

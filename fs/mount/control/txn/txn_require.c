@@ -278,6 +278,16 @@ static bool has_dots(const char *path, size_t len)
     return false;
 }
 
+/* The store knows nothing of .quorum, so it would take each name in there for absent. */
+static bool is_control_path(const char *path, size_t len)
+{
+    const size_t n = strlen(".quorum");
+
+    for (; len > 0 && *path == '/'; len--)
+        path++;
+    return len >= n && !memcmp(path, ".quorum", n) && (len == n || path[n] == '/');
+}
+
 /* Whether the path was most likely pasted from a shell: it begins with the mount point, and the
  * tree has no such directory. */
 static bool is_outside(struct txn *t, const char *path, size_t len)
@@ -300,8 +310,14 @@ static int check_name(struct txn *t, const struct perm *who, struct line *l, con
         return bad(l, "a path with a NUL");
     if (c->kind == STORE_IF_LOCK)
         return store_lock_name_ok(name, len) ? 0 : bad(l, "a name that no lock has");
-    if (has_dots(name, len))
-        return bad(l, "a path with . or .. in it before");
+    if (has_dots(name, len)) {
+        buf_printf(l->why, "the path has . or .. in it: paths begin at the root of the tree");
+        return QE_INVAL;
+    }
+    if (is_control_path(name, len)) {
+        buf_printf(l->why, "the path is in .quorum, which is no part of the tree: for a lock, write lock NAME = TOKEN");
+        return QE_INVAL;
+    }
     if (is_outside(t, name, len)) {
         buf_printf(l->why, "\"%.*s\" begins with the mount point: paths begin at the root of the tree", (int)len, name);
         return QE_INVAL;
