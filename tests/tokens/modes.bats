@@ -267,3 +267,8 @@ permissions() { (cd etc && stat -c '%g:%a' "$@" | xargs); }
     once etc --file unit.conf 2>said
     same meant "$(grep -oP 'is not known: write \K.*' said | xargs)" 'FILE_MODE FILE_MODE FILE_OWNER DIR_MODE'
 }
+
+@test "a follower's own variables draw no warning" {
+    printf '%s\n' DB_MODE=ro RESERVE=5 >unit.conf
+    same warnings "$(once live --file unit.conf 2>&1 >/dev/null)" ''
+}

@@ -11,6 +11,8 @@
 #include "fs/cmd/base/cleanup.h"
 #include "fs/cmd/base/show.h"
 #include "fs/common/settings/value.h"
+#include "replica/tokens.h"
+#include "store/base/hex.h"
 #include "store/base/journal.h"
 
 /* ---- Memory and errors ---- */
@@ -162,6 +164,20 @@ int client_mode(struct client *c, mode_t *out)
     return 0;
 }
 
+static void export_cluster_of(const char *text)
+{
+    char id[HEX_SIZE(STORE_CLUSTER_ID_SIZE)] = "unknown"; /* a damaged token matches no mount */
+    struct access_token token;
+    struct buf fault = {0};
+
+    if (!access_token_take(text, &token, &fault))
+        hex_put(token.members.cluster, STORE_CLUSTER_ID_SIZE, id);
+    access_token_forget(&token);
+    buf_fini(&fault);
+    if (setenv(CLIENT_CLUSTER_VARIABLE, id, true))
+        client_memory(NULL);
+}
+
 /* The bytes are wiped too, since /proc/self/environ would still show them. */
 void client_take_access_token(struct client *c)
 {
@@ -170,6 +186,9 @@ void client_take_access_token(struct client *c)
     if (!value)
         return;
     c->access_token = *value ? client_format(c, "%s", value) : NULL;
+    if (!strstr(value, "qfp1") && !show_has_secret(value))
+        return;
+    export_cluster_of(value);
     explicit_bzero(value, strlen(value));
     (void)unsetenv(CLIENT_TOKEN_VARIABLE);
 }

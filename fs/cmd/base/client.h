@@ -177,7 +177,9 @@ int client_time(struct client *c, enum client_option option, int64_t *out_ns);
 int client_mode(struct client *c, mode_t *out); /* of --mode; 0 if that was not given */
 
 #define CLIENT_TOKEN_VARIABLE "QUORUMFS_ACCESS_TOKEN"
-/* Moves that variable to c->access_token, so that no child process inherits it. */
+#define CLIENT_CLUSTER_VARIABLE "QUORUMFS_TOKEN_CLUSTER"
+/* Copies the first variable to c->access_token. If it has one of our secrets, child processes get
+ * the second one in its place, with the id of the token's cluster. */
 void client_take_access_token(struct client *c);
 
 int client_announce(struct client *c);

@@ -1,5 +1,6 @@
 #include "fs/cmd/base/trees.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "fs/cmd/base/path.h"
@@ -102,4 +103,17 @@ int trees_count(struct client *c, const char **one)
         return -1;
     *one = s.found.point;
     return s.n_trees;
+}
+
+int trees_cluster_id(struct client *c, const char *mount, const char **out)
+{
+    const char *status = path_read_text(c, mount, ".quorum/status");
+    const char *id = status ? strstr(status, "cluster: ") : NULL;
+
+    if (!id)
+        return client_fail(c, "cannot tell which cluster is mounted at %s: %s", mount,
+                           strerror(status ? EPROTO : errno));
+    id += strlen("cluster: ");
+    *out = client_format(c, "%.*s", (int)strcspn(id, "\n"), id);
+    return 0;
 }

@@ -16,5 +16,7 @@ const char *trees_strip_mount(struct client *c, const char *path);
 bool trees_are_same(struct client *c, const char *a, const char *b);
 /* Returns 0, 1, 2 for several, or -1 with errno. `one` gets the root of one of them. */
 int trees_count(struct client *c, const char **one);
+/* The id of the cluster that a mount shows. 0 or an exit status. */
+int trees_cluster_id(struct client *c, const char *mount, const char **out);
 
 #endif

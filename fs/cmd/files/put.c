@@ -205,8 +205,6 @@ static int read_input(struct writing *w)
         return client_fail(c, "cannot read standard input: %s", strerror(errno));
     if (is_ambiguous && !value->len)
         return client_usage(c, "nothing was changed: " AMBIGUOUS);
-    if (is_ambiguous)
-        client_warn("the value is taken from standard input, although " AMBIGUOUS);
     return 0;
 }
 
@@ -218,9 +216,8 @@ static void warn_of_empty_input(const struct writing *w)
     if (c->maybe_value)
         client_warn("the value is empty, since all arguments after PATH were taken for options: if "
                     "one is the VALUE, write -- before it");
-    if (w->replaces_value)
-        client_warn("standard input was empty, so \"%s\" has lost its value; to undo this: %s",
-                    w->path, endpoint_how_to_undo(c, w->path, w->rev - 1));
+    client_warn("standard input was empty, so \"%s\" has lost its value; to undo this: %s", w->path,
+                endpoint_how_to_undo(c, w->path, w->rev - 1));
 }
 
 int client_put(struct client *c)
@@ -234,7 +231,7 @@ int client_put(struct client *c)
         status = c->words[1] ? take_argument(&w) : read_input(&w);
     if (!status)
         status = run(&w, stage_put);
-    if (!status && !c->words[1] && !w.value.content.len)
+    if (!status && !c->words[1] && !w.value.content.len && w.replaces_value)
         warn_of_empty_input(&w);
     buf_fini(&w.value.content);
     return status;

@@ -190,6 +190,17 @@ static bool is_mentioned(const char *name)
     return (check && strstr(check, name)) || (reload && strstr(reload, name));
 }
 
+/* Files that are older than a key may have a variable of their own with a similar name, as DB_MODE
+ * or RESERVE. */
+static bool is_misspelling(const char *name, const struct key *k)
+{
+    const size_t len = strlen(k->name);
+
+    if (k->option >= CLIENT_QUESTION)
+        return toupper((unsigned char)*name) == *k->name && is_near(name, k->name, 1);
+    return is_near(name, k->name, len > 5 ? 2 : len > 4);
+}
+
 /* A script may read any variable. So only one that looks like a missing key counts as a slip. */
 static const struct key *key_meant_by(const char *name)
 {
@@ -200,7 +211,7 @@ static const struct key *key_meant_by(const char *name)
                                 !strcasecmp(name + len, "_COMMAND"));
 
         if (!is_set(k->name) && strcmp(name, k->name) != 0 && !is_mentioned(name) &&
-            (is_longer || is_near(name, k->name, len > 5 ? 2 : len > 4)))
+            (is_longer || is_misspelling(name, k)))
             return k;
     }
     return NULL;

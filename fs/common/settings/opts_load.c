@@ -334,7 +334,9 @@ static bool is_of_tests(const char *var)
 static bool is_of_commands(const char *var)
 {
     return !strncmp(var, ENV_PREFIX "TOKEN_FILE=", sizeof ENV_PREFIX "TOKEN_FILE=" - 1) || !strncmp(var, ENV_PREFIX "VIA=", sizeof ENV_PREFIX "VIA=" - 1) ||
-           !strncmp(var, ENV_PREFIX "PAGER=", sizeof ENV_PREFIX "PAGER=" - 1);
+           !strncmp(var, ENV_PREFIX "PAGER=", sizeof ENV_PREFIX "PAGER=" - 1) ||
+           !strncmp(var, ENV_PREFIX "ACCESS_TOKEN=", sizeof ENV_PREFIX "ACCESS_TOKEN=" - 1) ||
+           !strncmp(var, ENV_PREFIX "TOKEN_CLUSTER=", sizeof ENV_PREFIX "TOKEN_CLUSTER=" - 1);
 }
 
 /* Unknown names are warned of, not refused: for a service called quorumfs, Kubernetes puts some

@@ -1,5 +1,6 @@
 /* Finds the mount that a command is about. */
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -16,25 +17,52 @@ static int settle(struct client *c, const char *mount, const char *typed)
     return 0;
 }
 
+#define TOKEN_ADVICE \
+    "a child process does not inherit " CLIENT_TOKEN_VARIABLE \
+    ", so put the token into a file, and set QUORUMFS_TOKEN_FILE"
+
+/* The cluster of the token that a parent process has kept to itself. NULL: there is none. */
+static const char *cluster_of_parent(const struct client *c)
+{
+    const char *id = getenv(CLIENT_CLUSTER_VARIABLE);
+
+    return id && *id && !c->access_token ? id : NULL;
+}
+
+static int settle_unnamed(struct client *c, const char *mount)
+{
+    const char *meant = cluster_of_parent(c), *mounted = NULL;
+
+    if (meant && trees_cluster_id(c, mount, &mounted))
+        return OPTS_EXIT_FAILED;
+    if (meant && strcmp(meant, mounted) != 0)
+        return client_usage(c,
+                            "%s is a mount of another cluster than the token's: " TOKEN_ADVICE
+                            "; or name that mount with --mount",
+                            mount);
+    return settle(c, mount, mount);
+}
+
 static int find_default(struct client *c)
 {
     const char *here = path_absolute(c, ".");
     const char *mount = here ? trees_mount_of(c, here) : NULL;
+    const char *advice = cluster_of_parent(c) ? "; " TOKEN_ADVICE : "";
     int n_trees;
 
     if (mount)
-        return settle(c, mount, ".");
+        return settle_unnamed(c, mount);
     n_trees = trees_count(c, &mount);
     if (n_trees < 0)
         return client_fail(c, "cannot read /proc/self/mountinfo: %s", strerror(errno));
     if (n_trees == 0) {
         c->outage = CLIENT_EXIT_UNREACHABLE;
-        return client_fail(c, "no quorumfs is mounted on this machine");
+        return client_fail(c, "no quorumfs is mounted on this machine%s", advice);
     }
     if (n_trees > 1)
-        return client_usage(c,
-                            "more than one quorumfs is mounted: name one with --mount MOUNTPOINT");
-    return settle(c, mount, "");
+        return client_usage(
+            c, "more than one quorumfs is mounted: name one with --mount MOUNTPOINT%s", advice);
+    return settle_unnamed(c, mount);
 }
 
 int mount_open(struct client *c, const char *path)

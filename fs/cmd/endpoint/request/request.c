@@ -102,20 +102,18 @@ int request_parse_path(struct client *c, const char *path, const char **out)
 /* Whether a mount shows the cluster that the command calls. */
 static int is_mount_of_cluster(struct client *c, const char *mount, bool *out)
 {
-    const char *status = path_read_text(c, mount, ".quorum/status");
-    const char *line = status ? strstr(status, "cluster: ") : NULL, *called;
     char id[HEX_SIZE(STORE_CLUSTER_ID_SIZE)];
+    const char *mounted, *called;
 
-    if (!line)
-        return client_fail(c, "cannot tell which cluster is mounted at %s: %s", mount,
-                           strerror(status ? EPROTO : errno));
+    if (trees_cluster_id(c, mount, &mounted))
+        return OPTS_EXIT_FAILED;
     if (c->endpoint->token)
         hex_put(c->endpoint->token->token.members.cluster, STORE_CLUSTER_ID_SIZE, id);
     called = c->endpoint->token ? id : endpoint_read(c, "status");
     if (!called)
         return client_fail(c, "cannot ask %s: %s", endpoint_name(c),
                            client_strerror(endpoint_note_outage(c, errno)));
-    *out = strstr(called, client_format(c, "%.*s", (int)sizeof id - 1, line + strlen("cluster: ")));
+    *out = strstr(called, mounted);
     return 0;
 }
 
