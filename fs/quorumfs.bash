@@ -26,10 +26,27 @@ _quorumfs_readers() {
     done 2>/dev/null | tr ' ' '\n' | grep -xE '[[:alnum:]._-]+'
 }
 
+# _quorumfs_control DIR [OPTION]: the names in DIR of .quorum that have only harmless characters
+_quorumfs_control() {
+    local mount
+    _quorumfs_mounts | while read -r mount; do
+        timeout 1 ls -b "${@:2}" "$mount/.quorum/$1"
+    done 2>/dev/null | grep -xE '[[:alnum:]._:@+-]+/?'
+}
+
+# Prints the arguments before `cur` that are neither options nor their values, nor a mount point.
+_quorumfs_given() {
+    local i
+    for ((i = 2; i < cword; i++)); do
+        [[ ${words[i]} == [-/]* || $(_quorumfs_listed "option ${words[i - 1]}") ]] || printf '%s\n' "${words[i]}"
+    done
+}
+
 # _quorumfs_kind PROGRAM KIND [OPTION]: sets `allowed` for a word or a value. compgen expands that
 # list, so it gets only names with harmless characters.
 _quorumfs_kind() {
-    local mount
+    local given dir=${cur%"${cur##*/}"}
+    mapfile -t given < <(_quorumfs_given)
     case $2 in
         MOUNTPOINT) allowed=$(_quorumfs_mounts) ;;
         DIR | FILE) allowed=$2 ;;
@@ -38,13 +55,25 @@ _quorumfs_kind() {
         READER) allowed=$(_quorumfs_readers) ;;
         VALUE) allowed=$(_quorumfs_values "$("$1" help settings)" "${3#--}") ;;
         SETTING)
-            allowed=$("$1" config 2>/dev/null | cut -d' ' -f1)
-            ((cword > 2)) || allowed+=' list get set'
+            case ${#given[@]}:${given[0]-} in
+                0: | 1:get | 1:set) allowed=$("$1" config 2>/dev/null | cut -d' ' -f1) ;;
+                1:* | 2:set) _quorumfs_kind "$1" VALUE "${given[-1]}" ;;
+            esac
+            ((${#given[@]})) || allowed+=' list get set'
             ;;
-        LOCK)
-            allowed=$(_quorumfs_mounts | while read -r mount; do
-                timeout 1 ls -b "$mount/.quorum/locks"
-            done 2>/dev/null | grep -xE '[[:alnum:]._:@+-]+')
+        TOKEN)
+            case ${given[*]} in
+                '') allowed='create list update rotate revoke' ;;
+                update | rotate | revoke)
+                    allowed=$("$1" token list --json 2>/dev/null | grep -oE '"name":"[[:alnum:]._-]+"' | cut -d'"' -f4)
+                    ;;
+            esac
+            ;;
+        LOCK) allowed=$(_quorumfs_control locks) ;;
+        LEASE) allowed=$(_quorumfs_control leases) ;;
+        CONTROL)
+            [[ ${#given[@]} != 0 || $dir == *[^[:alnum:]./_-]* ]] ||
+                allowed=$(_quorumfs_control "$dir" -p | sed "s,^,$dir,")
             ;;
         MEMBER)
             allowed=$("$1" status --json 2>/dev/null | grep -oE '"id":[0-9]+,"host":"[[:alnum:]._-]*' |
@@ -66,18 +95,19 @@ _quorumfs_listed() {
 
 # _quorumfs_words PROGRAM: sets `allowed`, and `word`, the part of `cur` that is to become one of them
 _quorumfs_words() {
-    local kind name
+    local kind name mount_options=
     kind=$(_quorumfs_listed "option $prev")
     word=$cur
-    [[ $prev != -o ]] || word=${cur##*,}
+    [[ $prev != -o ]] || mount_options=$(_quorumfs_listed -o)
+    [[ ! $mount_options ]] || word=${cur##*,}
     if [[ $cword == 1 ]]; then
         _quorumfs_kind "$1" SUBCOMMAND
-    elif [[ $word == --*=* || $prev == -o && $word == *=* ]]; then
+    elif [[ $word == --*=* || $mount_options && $word == *=* ]]; then
         name=${word%%=*} word=${word#*=}
         _quorumfs_kind "$1" "$(_quorumfs_listed "option --${name#--}")" "$name"
-        [[ $prev != -o ]] || allowed=${allowed##*,*} # such a value cannot be given there
-    elif [[ $prev == -o ]]; then
-        allowed=$(_quorumfs_listed -o)
+        [[ ! $mount_options ]] || allowed=${allowed##*,*} # such a value cannot be given there
+    elif [[ $mount_options ]]; then
+        allowed=$mount_options
     elif [[ $kind ]]; then
         _quorumfs_kind "$1" "$kind" "$prev"
     elif [[ $cur == -* ]]; then
@@ -103,7 +133,7 @@ _quorumfs() {
         FILE) cur=$word; _filedir ;;
         *) mapfile -t COMPREPLY < <(compgen -P "${cur%"$word"}" -W "$allowed" -- "$word") ;;
     esac
-    [[ ${#COMPREPLY[@]} != 1 || ${COMPREPLY[0]} != *= ]] || compopt -o nospace
+    [[ ${#COMPREPLY[@]} != 1 || ${COMPREPLY[0]} != *[=/] ]] || compopt -o nospace
     # Readline replaces only what is behind the last of these.
     [[ ! $breaks ]] || COMPREPLY=("${COMPREPLY[@]#"${cur%"${cur##*["$breaks"]}"}"}")
 } &&

@@ -403,8 +403,9 @@ const struct hint hints_of_settings[] = {
 
 const struct option_hint hints_of_options[] = {
     {"get|ls", "--count|--count-only", "on the mount, find DIR -type f | wc -l counts the files"},
-    {"get", "--all|--prefix|-r|-R|--recurse|--recursive|--keys|--keys-only|--from-key",
-     "quorumfs ls -r PATH lists the files below a path"},
+    {"get", "--all|--prefix|-R|--recurse|--from-key",
+     "quorumfs get -r PATH prints the files below a path with their values"},
+    {"get", "--keys|--keys-only", "quorumfs ls -r PATH lists the files below a path"},
     {"get|ls", "--consistency|--stale|--serializable|--local",
      "below .quorum/local, the mount has this machine's own copy of the tree, which needs no "
      "majority and may be out of date"},

@@ -82,7 +82,7 @@ const struct command rows_cluster[] = {
      .flags = NAME_FLAGS,
      .max_words = 2,
      .needed = {"create, list, update, rotate or revoke"},
-     .completes = "create|list|update|rotate|revoke",
+     .completes = "TOKEN",
      .usage = "create NAME RIGHT... [--for TIME] [--via HOST:PORT] [-o FILE]\n"
               "list [--json]\n"
               "update NAME [RIGHT]... [--for TIME]\n"
@@ -122,6 +122,7 @@ const struct command rows_cluster[] = {
      .flags = NAME_FLAGS,
      .max_words = 2,
      .needed = {"FILE"},
+     .completes = "CONTROL",
      .usage = "FILE [TEXT]",
      .summary = "Shows a control file, or writes a line of text to it.",
      .text =

@@ -40,9 +40,12 @@ const struct command rows_files[] = {
      .flags = KEY_FLAGS,
      .max_words = 1,
      .needed = {"PATH"},
-     .usage = "PATH [--at REV] [--json]",
+     .usage = "[-r] PATH [--at REV] [--json]",
      .summary = "Prints the content of a file.",
-     .options = {{AT_OPTION}, {JSON_OPTION}},
+     .options = {{CLIENT_RECURSIVE, 'r', "recursive", NULL,
+                  "prints a line with the path and the value of each file below PATH"},
+                 {AT_OPTION},
+                 {JSON_OPTION}},
      .notes = KEY_NOTE REV_NOTE PATH_NOTE,
      .example = "quorumfs get conf/site.conf --at \"10m ago\""},
 
@@ -238,7 +241,8 @@ const struct command rows_files[] = {
           {CLIENT_DIR_MODE, 0, "dir-mode", "MODE",
            "of the directories, like 755; default: as in the tree"},
           {CLIENT_PRESERVE, 0, "preserve", NULL,
-           "with --plain, a file that is replaced keeps its owner, group, mode and ACL"},
+           "with --plain, a file keeps the owner, group, mode and ACL that were set on this "
+           "machine"},
           {CLIENT_STATE, 0, "state", "DIR",
            "has the copies that are not in use; default: below /var/lib/quorumfs-follow or "
            "~/.local/state"},
@@ -327,6 +331,7 @@ const struct command rows_files[] = {
      .flags = NAME_FLAGS,
      .max_words = 1,
      .needed = {"NAME"},
+     .completes = "LEASE",
      .usage = "NAME",
      .summary = "Ends a lease now, and removes its files.",
      .notes = DIR_NOTE,

@@ -7,21 +7,26 @@ library=/usr/share/bash-completion/bash_completion
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 mkdir "$tmp/data"
-touch "$tmp/cert"
+mkdir -p "$tmp/tree/.quorum/leases/web1"
+touch "$tmp/cert" "$tmp/tree/.quorum/health"
 bad=0
 
 # For an interactive bash in which `quorumfs` only notes its arguments; the completion, which has COMP_LINE, asks the program itself.
 cat >"$tmp/rc" <<END
 . "$library"
 . "$root/fs/quorumfs.bash"
-quorumfs() { if [ -n "\${COMP_LINE:-}" ]; then "$quorumfs" "\$@"; else echo "\$*" >>"$tmp/lines"; fi; }
+quorumfs() { if [ -n "\${COMP_LINE:-}" ]; then ask "\$@"; else echo "\$*" >>"$tmp/lines"; fi; }
+# These two stand in for a mounted cluster.
+_quorumfs_mounts() { echo "$tmp/tree"; }
+ask() { if [ "\$1" = token ]; then echo '{"access_tokens":[{"name":"web7"}]}'; else "$quorumfs" "\$@"; fi; }
 cd "$tmp"
 END
 
 # What each line becomes when all that may stand there is put in (ESC *).
 lines=('' he 'help mo' 'mount da' 'mount --reads ' 'mount --reads=lo' 'mount -o ro,reads=local,insecure=' 'mount --tls-ca c'
     'init data --quota ' 'init --' 'mount -o ' 'log --' 'publish -n c' 'check c' 'log --json c' 'lock db -- ls c' 'init data --join-file c'
-    'invite --re' 'stop --' 'publish --undo c' 'init data --closed ' 'member r' 'member add --u')
+    'invite --re' 'stop --' 'publish --undo c' 'init data --closed ' 'member r' 'member add --u'
+    'token r' 'token revoke ' 'config set log-level d' 'lease revoke ' 'control ' 'control leases/' 'member add -o c')
 { printf 'quorumfs %s\e*\n' "${lines[@]}"; echo exit; } |
     TERM=dumb INPUTRC=/dev/null timeout 60 script -qec "bash --noprofile --rcfile '$tmp/rc' -i" /dev/null >"$tmp/log" || true
 mapfile -t became < <(sed 's/ *$//' "$tmp/lines")
@@ -31,7 +36,9 @@ wanted=('announce backup check compact config control diff follow get help init 
     'mount -o ro,reads=local,insecure=no yes' 'mount --tls-ca cert' 'init data --quota 2G'
     [11]='log --follow --json --last --mount --no-pager --patch --since --token-file --via' 'publish -n cert' 'check cert' 'log --json cert' 'lock db -- ls cert'
     'init data --join-file cert' 'invite --read-only --reader --reads' 'stop --keep-mount --mount' 'publish --undo cert'
-    'init data --closed no yes' 'member remove rotate-key' 'member add --uses')
+    'init data --closed no yes' 'member remove rotate-key' 'member add --uses'
+    'token revoke rotate' 'token revoke web7' 'config set log-level debug' 'lease revoke web1' 'control health leases/'
+    'control leases/web1/' 'member add -o cert')
 for i in "${!wanted[@]}"; do
     [ "${became[i]}" = "${wanted[i]}" ] || { echo "\"${lines[i]}\" becomes \"${became[i]}\" and not \"${wanted[i]}\""; bad=1; }
 done

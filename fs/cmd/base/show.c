@@ -63,6 +63,19 @@ void show_name(const char *prefix, const char *name, const char *suffix)
     printf("%s%s", suffix, quote);
 }
 
+void show_word(const char *bytes, size_t len)
+{
+    bool is_plain = len > 0;
+
+    for (size_t at = 0, n; is_plain && at < len; at += n) {
+        n = harmless(bytes + at, len - at);
+        is_plain = n > 0 && !strchr(" \"\\", bytes[at]);
+    }
+    fputs(is_plain ? "" : "\"", stdout);
+    put_escaped(stdout, bytes, len, "", "\"\\");
+    fputs(is_plain ? "" : "\"", stdout);
+}
+
 char *show_for_shell(const char *name)
 {
     static const char plain[] =

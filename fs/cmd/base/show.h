@@ -16,6 +16,8 @@ enum { SHOW_TIME_SIZE = 64 };
 /* Prints prefix, name and suffix as one word. If the name has a blank or an odd character, the word
  * stands in double quotes, with the escapes of C. git and patch(1) use the same form. */
 void show_name(const char *prefix, const char *name, const char *suffix);
+/* The same for any bytes. No bytes are shown as two quotes. */
+void show_word(const char *bytes, size_t len);
 /* The name as it can be pasted into a shell. The caller frees it. */
 char *show_for_shell(const char *name);
 /* Prints a line of a content, with escapes for what a terminal would obey. */

@@ -1,6 +1,7 @@
 /* `quorumfs get` and `quorumfs ls`. Both read one revision. */
 #include <errno.h>
 #include <inttypes.h>
+#include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -76,19 +77,37 @@ static struct json_object *entry_json(const char *path, const struct side_entry 
     return one;
 }
 
-static void print_json(struct reading *r, struct buf *value)
+static struct json_object *value_json(const char *path, const struct side_entry *e,
+                                      const struct stat *st, struct buf *value)
 {
-    struct json_object *all = entry_json(r->scope.path, &r->entry, &r->st);
+    struct json_object *one = entry_json(path, e, st);
 
     if (strlen(buf_cstr(value)) == value->len) {
-        show_json_text(all, "value", buf_cstr(value));
+        show_json_text(one, S_ISLNK(st->st_mode) ? "target" : "value", buf_cstr(value));
     } else {
-        char *hex = client_keep(r->c, malloc(HEX_SIZE(value->len)));
+        char *hex = client_memory(malloc(HEX_SIZE(value->len)));
 
         hex_put(value->data, value->len, hex);
-        show_json_text(all, "value_hex", hex);
+        show_json_text(one, "value_hex", hex);
+        free(hex);
     }
+    return one;
+}
+
+static void print_json(struct reading *r, struct buf *value)
+{
+    struct json_object *all = value_json(r->scope.path, &r->entry, &r->st, value);
+
     show_json_number(all, "revision", r->query.rev);
+    show_json(all);
+}
+
+static void print_json_entries(struct reading *r, struct json_object *list)
+{
+    struct json_object *all = show_json_object();
+
+    show_json_number(all, "revision", r->query.rev);
+    show_json_set(all, "entries", list);
     show_json(all);
 }
 
@@ -103,14 +122,16 @@ static void print_value(struct buf *value)
         putchar('\n');
 }
 
-int client_get(struct client *c)
+static int get_one(struct client *c)
 {
     struct buf value = {0};
     struct reading r;
     int status = open_path(c, 0, REVISION_CONTENTS, &r), error;
 
     if (!status && S_ISDIR(r.st.st_mode))
-        status = client_fail(c, "\"%s\" is a directory: quorumfs ls lists it", c->words[0]);
+        status = client_fail(
+            c, "\"%s\" is a directory: quorumfs ls lists it, and get -r prints its files",
+            c->words[0]);
     if (!status && (error = side_content(&r.entry, r.st.st_mode, &value)))
         status = cannot_read(&r, error);
     if (!status && S_ISLNK(r.st.st_mode))
@@ -127,9 +148,62 @@ int client_get(struct client *c)
     return status;
 }
 
+/* Prints a line, or appends to `list` if that is not NULL. */
+static int print_key(struct comparison *k, const char *path, struct json_object *list)
+{
+    struct buf *value = &k->new_bytes;
+    struct side_entry e;
+    struct stat st;
+    int error = side_stat(k->new, path, &e, &st);
+
+    if (!error)
+        error = side_content(&e, st.st_mode, value);
+    if (error)
+        return compare_unreadable(k, k->new, path, error);
+    if (list) {
+        show_json_append(list, value_json(path, &e, &st, value));
+        return 0;
+    }
+    show_name("", path, "");
+    fputs(S_ISLNK(st.st_mode) ? " -> " : " ", stdout);
+    show_word(buf_cstr(value), value->len);
+    putchar('\n');
+    return 0;
+}
+
+/* The contents come with the names, since a token without --history cannot ask for that revision
+ * again. */
+static int get_recursive(struct client *c)
+{
+    struct reading r;
+    struct comparison k = {.c = c, .old = &SIDE_EMPTY, .new = &r.tree, .lenient = true};
+    struct json_object *list = c->option[CLIENT_JSON] ? show_json_array() : NULL;
+    int status = open_path(c, REVISION_DEEP, REVISION_CONTENTS, &r);
+
+    if (!status && !list && S_ISDIR(r.st.st_mode)) /* what is preloaded has no mod_revision */
+        revision_preload(c, &r.tree, r.query.rev, r.scope.path);
+    if (!status)
+        status = compare(&k, r.scope.path, true);
+    for (size_t i = 0; !status && i < k.changes.n; i++)
+        if (k.changes.list[i].type != S_IFDIR)
+            status = print_key(&k, k.changes.list[i].path, list);
+    if (!status && list)
+        print_json_entries(&r, list);
+    else
+        json_object_put(list);
+    compare_fini(&k);
+    side_close(&r.tree);
+    return !status && k.unread ? OPTS_EXIT_FAILED : status;
+}
+
+int client_get(struct client *c)
+{
+    return c->option[CLIENT_RECURSIVE] ? get_recursive(c) : get_one(c);
+}
+
 static void print_names(struct reading *r, struct comparison *k)
 {
-    struct json_object *list = r->c->option[CLIENT_JSON] ? show_json_array() : NULL, *all;
+    struct json_object *list = r->c->option[CLIENT_JSON] ? show_json_array() : NULL;
 
     for (size_t i = S_ISDIR(r->st.st_mode); i < k->changes.n; i++) {
         const struct change *x = &k->changes.list[i];
@@ -145,12 +219,8 @@ static void print_names(struct reading *r, struct comparison *k)
             (void)compare_unreadable(k, &r->tree, x->path, EACCES);
         }
     }
-    if (!list)
-        return;
-    all = show_json_object();
-    show_json_number(all, "revision", r->query.rev);
-    show_json_set(all, "entries", list);
-    show_json(all);
+    if (list)
+        print_json_entries(r, list);
 }
 
 int client_ls(struct client *c)
