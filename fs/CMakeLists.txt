@@ -37,6 +37,7 @@ add_library(qfs_fs STATIC
     cmd/endpoint/compare.c
     cmd/endpoint/endpoint.c
     cmd/endpoint/events.c
+    cmd/endpoint/gap.c
     cmd/endpoint/mount/control.c
     cmd/endpoint/mount/find.c
     cmd/endpoint/mount/mount.c

@@ -224,8 +224,8 @@ int store_today_allows_past(struct store_reader *r, struct store_today *t, const
                             size_t len, unsigned want);
 
 /* Moves *after on, over revisions that have changed nothing at or below a path, and have moved no
- * directory above it. Each name that it looks at takes one of `budget`. *after stays if that runs
- * out, or if the result would depend on a directory that the user may not list today. */
+ * directory above it, nor changed one unless the user is root. Each name takes one of `budget`.
+ * *after stays if that runs out, or if it depends on a directory that is closed today. */
 int store_skip_quiet(struct store_reader *r, struct store_today *t, struct store_bytes path,
                      int64_t *budget, int64_t *after);
 

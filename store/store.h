@@ -695,7 +695,7 @@ int store_events(struct store_reader *r, int64_t after, store_event_cb cb, void 
 /* Who caused an event. NOENT: a rename or a change of attributes below level 4. STALE: compacted. */
 int store_actor(struct store_reader *r, int64_t rev, int32_t sub, enum store_event_op op, struct store_writer *out);
 /* A directory's place and permissions just after an event, for paths and for who may see them.
- * NOENT: it was not there. */
+ * `sub` -1 means just before the revision. NOENT: it was not there. */
 struct store_dir_at {
     uint64_t parent; /* of the root: 0 */
     uint32_t mode, uid, gid; /* mode: 07777 */

@@ -490,7 +490,7 @@ int store_dir_at(struct store_reader *r, int64_t rev, int32_t sub, uint64_t dir,
     if (err)
         return err;
     q = conn_stmt(&r->conn, STMT_VER_DIR); /* an install since the last use has made the statements anew */
-    err = version_by(&r->conn, dir, seq_of(rev, sub), &seq);
+    err = version_by(&r->conn, dir, seq_of(rev, 0) + sub, &seq);
     if (!err && seq) {
         bind_i(q, 1, seq);
         err = conn_row(&r->conn, q, &found);

@@ -72,6 +72,21 @@ exits_with() {
     on 1 restart HUP
 }
 
+@test "wait --mount waits for the mount, and a running wait outlives its end" {
+    start running wait "$M1/$T/k"
+    wait_until 60 eval 'readlink "/proc/${pid[running]}"/fd/* | grep events'
+    member_end 1
+    ends_with 1 'not on a quorumfs mount' quorumfs wait "$M1/$T/k"
+    start short wait "$T/k" --absent --mount "$M1" --timeout 100ms
+    exits_with short 75
+    start early wait "$M1/$T/k" --mount "$M1"
+    wait_until 60 grep 'waiting for the cluster' early
+    members_start 1
+    wait_until 120 write_on 2 "$T/k" 1
+    exits_with early 0
+    exits_with running 0
+}
+
 is_queued() { quorumfs status "$M2" --locks | grep "pid ${pid[$1]},"; }
 
 @test "a waiter of lock outlives restarts of its daemon" {

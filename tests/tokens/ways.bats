@@ -5,6 +5,7 @@
 load ../lib/harness
 load ../lib/cluster
 load ../lib/commands
+load ../lib/linger
 load ../lib/readers
 load tokens
 
@@ -74,6 +75,39 @@ keys() {
 }
 
 @test "get, put, ls and rm" { by_each_way keys; }
+
+values() {
+    local first
+    mkdir src/{d,none} && echo 'a b' >src/d/line && printf 1 >src/k && ln -s k src/link
+    : >src/empty && printf 'a\0\xff"' >$'src/odd\n name'
+    q publish src app
+    first=$(revision)
+    q put app/k 2
+    q get -r app --at "$first" >lines
+    diff - lines >&2 <<'END'
+app/d/line "a b\n"
+app/empty ""
+app/k 1
+app/link -> k
+"app/odd\n name" "a\000\377\""
+END
+    q get -r app --json | tee all
+    same JSON "$(json '[e.get("value", e.get("value_hex", e.get("target"))) for e in j["entries"]]' <all)" \
+        "['a b\n', '', '2', 'k', '6100ff22']"
+    same 'a file and an empty directory' "$(q get -r app/k && q get -r app/none)" 'app/k 2'
+    ends_with 4 'there is no' q get -r app/missing
+}
+
+@test "get -r prints the files below a path with their values" { by_each_way values; }
+
+@test "get -r needs no history, and fails if it has to leave a file out" {
+    quorumfs token update "$T" --read app --mount "$M1"
+    quorumfs put "$M1/app/empty" ''
+    quorumfs put "$M1/app/secret" 1 --mode 600
+    same 'by a token' "$(way=token q get -r app)" $'app/empty ""\napp/secret 1'
+    fails_with 'cannot read "app/secret"' as_user get -r "$M1/app"
+    same 'as a user' "$(as_user get -r "$M1/app")" 'app/empty ""'
+}
 
 history() {
     local first
@@ -189,11 +223,13 @@ dashes() {
     same 'value behind --' "$(q get app/k)" "$value"
     ends_with 0 revision q put app/k -mwhy 1
     echo piped | q put app/k -mwhy 2>errors
-    grep 'taken from standard input' errors
+    same 'said of a message' "$(<errors)" ''
     same 'value beside a message' "$(q get app/k)" piped
     q put app/k - < <(echo piped) 2>errors
     grep 'the value is a dash' errors
-    q put app/new --message=x </dev/null 2>errors
+    for _ in 1 2; do ends_with 0 revision q put app/beat --ttl=1h --json </dev/null; done
+    q rm app/beat
+    q put app/k --message=x </dev/null 2>errors
     grep 'taken for options' errors
 }
 
@@ -331,6 +367,39 @@ waits() {
     wait "$job"
 }
 
+compact_after() { # COMMAND...: $job sees neither its changes nor any others before they are compacted
+    kill -STOP "$job"
+    "$@"
+    q put app/other 1
+    q put app/other 2
+    way=${way/token/mount} q compact head >/dev/null
+    kill -CONT "$job"
+}
+
+compactions() {
+    local status=0
+    q put app/d/k 1
+    start_wait app/ready --timeout 2m
+    compact_after true
+    q put app/ready 1
+    wait "$job"
+    start_wait app/ready --absent --timeout 2m
+    compact_after q rm app/ready
+    wait "$job"
+    start watched watch app/d --since "$(revision)"
+    q put app/d/first 1
+    wait_until 60 grep -q first watched
+    compact_after true
+    q put app/d/second 1
+    wait_until 60 grep -q second watched
+    compact_after q rm app/d/k
+    wait_until 60 has_ended "$job"
+    wait "$job" || status=$?
+    same 'status after a lost removal' "$status" 1
+}
+
+@test "wait and watch outlive a compaction, unless watch has lost a change" { by_each_way compactions; }
+
 @test "wait works with a token that may only read" {
     quorumfs token update "$T" --read app --mount "$M1"
     way=token start_wait app/k --value ready --timeout 2m
@@ -388,4 +457,66 @@ modes() {
     same 'environments without it' "$(grep -L qfp1 reload.env lock.env | xargs)" 'reload.env lock.env'
     QUORUMFS_ACCESS_TOKEN=hunter2 ends_with 2 '"$QUORUMFS_ACCESS_TOKEN" has no token' stranger get app/k
     QUORUMFS_ACCESS_TOKEN=hunter2 stranger get app/k --token-file token
+}
+
+@test "a child of a command with a token uses no unnamed mount of another cluster" {
+    local child=(quorumfs lock --mount "$M1" "$T" -- "$QUORUMFS") other
+    stranger init other --listen "127.0.0.1:$(free_port)" --closed yes
+    start_stranger serve other --etcd "http://127.0.0.1:$(free_port)"
+    wait_until 60 stranger ls --mount other
+    other=$(stranger token create other --publish app --mount other)
+    QUORUMFS_ACCESS_TOKEN=$other ends_with 2 'another cluster' "${child[@]}" put app/k 1
+    QUORUMFS_ACCESS_TOKEN=${other:0:50} ends_with 2 'another cluster' "${child[@]}" put app/k 1
+    absent "$M1/app"
+    QUORUMFS_ACCESS_TOKEN=$other "${child[@]}" put "$M1/app/named" 1
+    QUORUMFS_ACCESS_TOKEN=$(<token) "${child[@]}" put app/same 1
+    QUORUMFS_ACCESS_TOKEN=$(<token) fails_with 'set QUORUMFS_TOKEN_FILE' \
+        stranger watch app --since head-1 -- "$QFS_ROOT/program" get app/same
+    same "a script's own value" \
+        "$(QUORUMFS_ACCESS_TOKEN=own quorumfs lock --mount "$M1" "$T" -- printenv QUORUMFS_ACCESS_TOKEN)" own
+}
+
+start_as_user() { # FILE ARGUMENT...
+    setpriv --reuid 54321 --regid 54321 --clear-groups "$QFS_ROOT/program" "${@:2}" &>"$1" 3>&- &
+    jobs+=("$!")
+}
+
+@test "a user's follow and watch learn what has changed while a directory above was closed" {
+    local first app=$M1/app
+    mkdir -p "$app/web" source/d
+    echo 1 | tee "$app"/web/{changed,gone,same} source/d/g
+    first=$(<"$M1/.quorum/revision")
+    start_as_user followed follow "$app/web" live --state state
+    has changed 1
+    start_as_user watched watch "$app/web" --since "$first"
+    start_as_user copied watch "$app/x/d/g" --since "$first"
+    cp -a source "$app/x"
+    wait_until 60 grep 'put app/x/d/g' copied
+    echo 1 >"$app/web/before"
+    wait_until 60 grep before watched
+    has before 1
+    chmod 700 "$app"
+    echo 2 | tee "$app"/web/{changed,new,secret}
+    rm "$app"/web/{gone,secret}
+    chmod 755 "$app"
+    has changed 2
+    same copy "$(names)" 'before changed new same'
+    chmod 775 "$app"
+    echo 1 >"$app/web/last"
+    wait_until 60 grep last watched
+    same events "$(cut -d' ' -f2- watched | sed 's,app/web/,,' | paste -sd,)" \
+        'put before,delete gone,put changed,put new,put last'
+    same 'events of the copy' "$(wc -l <copied)" 1
+}
+
+@test "the log shows the opening of a directory above only to users, also among many revisions" {
+    local first i
+    mkdir -p "$M1/app/web"
+    first=$(<"$M1/.quorum/revision")
+    chmod 700 "$M1/app"
+    chmod 755 "$M1/app"
+    for i in {1..600}; do echo "$i" >"$M1/app/other"; done
+    i=$M1/.quorum/log/$first..$(<"$M1/.quorum/revision")/app/web/.events
+    same 'for root' "$(grep -c attrib "$i")" 0
+    same 'for a user' "$(setpriv --reuid 54321 --regid 54321 --clear-groups grep attrib "$i" | cut -f1)" $((first + 2))
 }

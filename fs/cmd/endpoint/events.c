@@ -64,15 +64,29 @@ void events_add(struct events *all, const struct event *e)
     all->list[all->n++] = *e;
 }
 
-static bool concerns(const struct event *e, const char *path)
+void events_add_plain(struct events *all, int64_t rev, const char *what, const char *path)
 {
+    char *copy = client_memory(strdup(path));
+
+    events_add(all, &(struct event){.line = copy, .rev = rev, .what = what, .path = copy});
+}
+
+bool events_is_above(const struct event *e, const char *path)
+{
+    return !e->old_path && path_is_within(path, e->path) && strcmp(path, e->path) != 0;
+}
+
+static bool concerns(struct client *c, const struct event *e, const char *path)
+{
+    if (events_is_above(e, path))
+        return endpoint_rules(c)->caller != 0;
     return path_is_within(e->path, path) ||
            (e->old_path && (path_is_within(e->old_path, path) ||
                             path_is_within(path, e->old_path) || path_is_within(path, e->path)));
 }
 
 /* Returns the revision of the line "end"; -1: the text is not understood. */
-static int64_t take_lines(char *text, const char *path, struct events *out)
+static int64_t take_lines(struct client *c, char *text, const char *path, struct events *out)
 {
     for (char *line; (line = strsep(&text, "\n"));) {
         struct event e;
@@ -81,7 +95,7 @@ static int64_t take_lines(char *text, const char *path, struct events *out)
         if (!strncmp(line, "end\t", 4))
             return strtoll(line + 4, NULL, 10);
         understood = parse(line, &e);
-        if (understood && concerns(&e, path))
+        if (understood && concerns(c, &e, path))
             events_add(out, &e);
         else
             free(e.line);
@@ -111,7 +125,7 @@ int events_read_some(struct client *c, const char *path, int64_t *after, int64_t
     int64_t end = -1;
 
     if (text) {
-        end = take_lines(client_format(c, "%s", text), ops->log_is_exact ? "" : path, out);
+        end = take_lines(c, client_format(c, "%s", text), ops->log_is_exact ? "" : path, out);
         error = end > *after || end == last ? 0 : EBADMSG;
     }
     c->reason = NULL;

@@ -42,6 +42,11 @@ int events_read_back(struct client *c, const char *path, int64_t floor,
 /* Opens the stream of what happens behind a revision. It is -1 if the endpoint has none. */
 int events_open_stream(struct client *c, const char *path, int64_t after, int *stream);
 void events_add(struct events *all, const struct event *e); /* it takes e->line over */
+/* Adds one that is not from the log, and so has no time or writer. */
+void events_add_plain(struct events *all, int64_t rev, const char *what, const char *path);
+/* Whether it is about a directory above the path, and is no rename. A user gets such an event when
+ * that directory is opened to them, or is moved from or to a place that is closed to them. */
+bool events_is_above(const struct event *e, const char *path);
 /* The index behind the last event of the revision that begins at `first`. */
 size_t events_end_of_revision(const struct events *e, size_t first);
 size_t events_start_of_revision(const struct events *e, size_t end); /* the other way round */

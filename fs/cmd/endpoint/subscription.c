@@ -11,6 +11,7 @@
 
 #include "fs/cmd/base/path.h"
 #include "fs/cmd/endpoint/endpoint_internal.h"
+#include "fs/cmd/endpoint/gap.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
@@ -213,13 +214,22 @@ static int poll_head(struct subscription *s)
     return status;
 }
 
-/* The revision of the first line of a stream's text; 0: the text begins within a line. */
-static int64_t first_revision(const char *lines)
+/* The first revision behind `after` in a stream's text. 0: the text has none; -1: that cannot be
+ * told, since it begins within a line. */
+static int64_t first_revision(const char *lines, int64_t after)
 {
-    char *end;
-    const int64_t rev = strtoll(lines, &end, 10);
+    while (*lines) {
+        char *end;
+        const int64_t rev = strtoll(lines, &end, 10);
 
-    return *end == '\t' ? rev : 0;
+        if (*end != '\t')
+            return -1;
+        if (rev > after)
+            return rev;
+        lines = strchrnul(end, '\n');
+        lines += *lines != 0;
+    }
+    return 0;
 }
 
 /* The lines of the stream lack the time and the writer, so they only say where to read the log. The
@@ -229,9 +239,11 @@ static int read_stream(struct subscription *s)
     char lines[64 << 10] = "";
     const ssize_t n = read(s->stream, lines, sizeof lines - 1);
     const int error = n ? errno : ENOTCONN;
-    const int64_t first = first_revision(lines);
+    const int64_t first = first_revision(lines, s->at);
     int status = 0;
 
+    if (n > 0 && first == 0) /* the log has had these events already */
+        return 0;
     if (n <= 0 && endpoint_has_restarted(error)) {
         status = reopen_stream(s);
     } else if (n <= 0) {
@@ -283,6 +295,34 @@ static int next_of_log(struct subscription *s, struct events *out)
                             s->route_changes ? s->route_changes - 1 : s->head, out);
 }
 
+/* The events of a new route are about links, whose hidden changes no comparison would show. */
+static int next_without_gaps(struct subscription *s, struct events *out)
+{
+    const char *path = client_format(s->c, "%s", subscription_path(s));
+    int status = next_of_log(s, out);
+
+    if (status)
+        return gap_skip_compacted(s) ? 0 : status;
+    gap_update_checksum(s, out->n > 0);
+    if (strcmp(path, subscription_path(s)) != 0) {
+        s->last_event = s->at;
+    } else if (out->n > 0 && endpoint_rules(s->c)->caller != 0) {
+        const int64_t before = events_revision_before(&out->list[0]);
+
+        status = gap_reveal_changes(s, out);
+        if (status)
+            s->at = before;
+    }
+    return status;
+}
+
+void subscription_fill_gaps(struct subscription *s)
+{
+    s->fills_gaps = true;
+    s->last_event = s->at;
+    gap_update_checksum(s, true);
+}
+
 /* It ends as the next write would. */
 static int check_output(struct subscription *s)
 {
@@ -306,7 +346,10 @@ int subscription_next(struct subscription *s, struct events *out)
 
     assert(out->n == 0);
     c->outage = 0;
-    status = s->states ? c->endpoint->states->next(s, out) : next_of_log(s, out);
+    if (s->states)
+        status = c->endpoint->states->next(s, out);
+    else
+        status = s->fills_gaps ? next_without_gaps(s, out) : next_of_log(s, out);
     if (status && (c->outage != CLIENT_EXIT_UNREACHABLE || c->option[CLIENT_REQUIRE_MAJORITY] ||
                    is_mount_dead(s)))
         return status;

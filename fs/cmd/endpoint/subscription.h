@@ -32,6 +32,11 @@ struct subscription {
     int64_t answered_ns;        /* when a majority was last known to be there */
     bool is_cut_off, has_ended; /* the member */
     struct states *states;      /* NULL: the log is read */
+
+    bool fills_gaps;          /* see gap.h, which the following ones are for */
+    int64_t last_event;       /* its revision, or that of the beginning */
+    uint64_t checksum;        /* of the path at `at`; 0: it is not known */
+    int64_t next_checksum_ns; /* no new one is made before this boot time */
 };
 
 /* `path` is what endpoint_open has made of `typed`. `since` names the revision behind which it
@@ -41,6 +46,9 @@ int subscription_open(struct client *c, const char *path, const char *typed, con
 /* This one pays no regard to links, and needs the log. `head` is the newest revision. */
 int subscription_open_log(struct client *c, const char *path, int64_t at, int64_t head,
                           struct subscription *s);
+/* After the open. Changes that a closed directory has hidden then come as events without a writer,
+ * and a compaction is no failure if the path has stayed the same. */
+void subscription_fill_gaps(struct subscription *s);
 /* Fills the empty `out` with the events of whole revisions, or returns without any after a short
  * time. It tells the user of an outage, and goes on unless --require-majority is given. */
 int subscription_next(struct subscription *s, struct events *out);

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <sysexits.h>
 
+#include "fs/cmd/base/trees.h"
 #include "fs/cmd/base/watchdog.h"
 #include "fs/cmd/endpoint/endpoint.h"
 #include "fs/cmd/endpoint/open.h"
@@ -15,10 +16,12 @@
 
 struct waiter {
     struct client *c;
-    const char *path; /* in the tree; NULL: the endpoint is not open yet */
+    const char *typed; /* PATH, or after the end of a mount its absolute form */
+    const char *path;  /* in the tree; NULL: the endpoint is not open yet */
     struct subscription subscription;
     int64_t timeout_ns, until_ns;
     int64_t looked_at; /* the revision of the last look; 0: there was none */
+    int64_t needed;    /* the revision of the look that has failed; 0: none has */
     bool holds;        /* the condition */
     bool was_denied;
 };
@@ -81,6 +84,7 @@ static int look(struct waiter *w, int64_t rev)
         status = judge(w, &tree, subscription_path(s));
     if (!status)
         w->looked_at = rev;
+    w->needed = status ? rev : 0;
     side_close(&tree);
     client_release(s->c, mark);
     return status;
@@ -105,12 +109,33 @@ static bool pause_for_outage(struct waiter *w, int *status, bool is_first_try)
     return clock_boottime_ns() < w->until_ns;
 }
 
+static bool is_unmounted(struct client *c)
+{
+    const char *root = endpoint_rules(c)->root;
+    const size_t mark = client_mark(c);
+    const bool is_gone = root && !trees_mount_of(c, root);
+
+    client_release(c, mark);
+    return is_gone;
+}
+
+/* What --mount names may not be mounted or served yet. Any other path may be mistyped. */
+static int open_endpoint(struct waiter *w, const char **path)
+{
+    struct client *c = w->c;
+    const int status = endpoint_open(c, w->typed, true, path);
+
+    if (status == OPTS_EXIT_FAILED && c->option[CLIENT_MOUNT] && !c->endpoint)
+        c->outage = CLIENT_EXIT_UNREACHABLE;
+    return status;
+}
+
 static int try_subscribe(struct waiter *w)
 {
     struct client *c = w->c;
     size_t mark = client_mark(c);
     const char *path = w->path;
-    int status = path ? 0 : endpoint_open(c, c->words[0], true, &path);
+    int status = path ? 0 : open_endpoint(w, &path);
 
     if (status) {
         endpoint_close(c);
@@ -119,12 +144,14 @@ static int try_subscribe(struct waiter *w)
     }
     w->path = path;
     mark = client_mark(c);
-    status = subscription_open(c, path, c->words[0], NULL, &w->subscription);
+    status = subscription_open(c, path, w->typed, NULL, &w->subscription);
     w->subscription.until_ns = w->until_ns;
     if (status) {
         subscription_close(&w->subscription);
         client_release(c, mark);
     }
+    if (status && is_unmounted(c))
+        c->outage = CLIENT_EXIT_UNREACHABLE;
     return status;
 }
 
@@ -148,7 +175,7 @@ static int look_at(struct waiter *w, int64_t rev)
     }
 }
 
-/* A user gets no event from a directory that is closed to them, and none when it is opened. */
+/* A daemon before 0.8.0 gives a user no event when a directory above the path is opened. */
 static int look_for_hidden_changes(struct waiter *w)
 {
     const int64_t rev = subscription_newest(&w->subscription);
@@ -169,22 +196,58 @@ static int look_at_next_changes(struct waiter *w)
 
 static int await(struct waiter *w)
 {
-    int status = subscribe(w);
+    const bool is_first = !w->looked_at;
+    int status = look_at(w, w->subscription.at);
 
-    if (status)
-        return status;
-    status = look_at(w, w->subscription.at);
-    if (!status && !w->holds && w->timeout_ns && w->c->columns)
+    if (!status && is_first && !w->holds && w->timeout_ns && w->c->columns)
         client_warn("waiting for \"%s\"; Ctrl-C stops", w->c->words[0]);
     while (!status && !w->holds)
         status = clock_boottime_ns() < w->until_ns ? look_at_next_changes(w) : EX_TEMPFAIL;
-    subscription_close(&w->subscription);
     return status;
+}
+
+/* After a failure. True: a compaction or the end of the mount has caused it, and a new subscription
+ * may follow. The endpoint stays, so that it is on the same mount. */
+static bool prepare_new_subscription(struct waiter *w)
+{
+    struct subscription *s = &w->subscription;
+    struct client *c = w->c;
+    int64_t oldest = 0;
+
+    if (s->local && (s->has_ended || !endpoint_read(c, "leader"))) {
+        if (c->option[CLIENT_REQUIRE_MAJORITY] || w->timeout_ns == 0)
+            return false;
+        w->typed = s->local;
+    } else if (c->outage || s->states || endpoint_status(c, "compacted", &oldest) ||
+               oldest <= (w->needed ? w->needed : s->at)) {
+        return false;
+    }
+    client_warn("a state that has lasted only for a moment may be missed: %s", buf_cstr(c->why));
+    buf_clear(c->why);
+    c->outage = 0;
+    c->reason = NULL;
+    return true;
+}
+
+static int subscribe_and_await(struct waiter *w)
+{
+    for (;;) {
+        int status = subscribe(w);
+        bool goes_on;
+
+        if (status)
+            return status;
+        status = await(w);
+        goes_on = status == OPTS_EXIT_FAILED && prepare_new_subscription(w);
+        subscription_close(&w->subscription);
+        if (!goes_on)
+            return status;
+    }
 }
 
 int client_wait(struct client *c)
 {
-    struct waiter w = {.c = c, .timeout_ns = INT64_MAX / 2};
+    struct waiter w = {.c = c, .typed = c->words[0], .timeout_ns = INT64_MAX / 2};
     struct watchdog watchdog;
     int status;
 
@@ -194,7 +257,7 @@ int client_wait(struct client *c)
         return OPTS_EXIT_USAGE;
     w.until_ns = clock_boottime_ns() + w.timeout_ns;
     watchdog_start(&watchdog, w.timeout_ns);
-    status = await(&w);
+    status = subscribe_and_await(&w);
     watchdog_stop(&watchdog);
     if (status == EX_TEMPFAIL)
         client_explain(c, "timed out while waiting for \"%s\"", c->words[0]);

@@ -66,6 +66,8 @@ int client_watch(struct client *c)
         return status;
     status = subscription_open(c, path, c->words[0], c->option[CLIENT_SINCE], &s);
     s.ends_with_output = !c->run;
+    if (!status)
+        subscription_fill_gaps(&s);
     if (!status && c->columns)
         client_warn("waiting for changes; Ctrl-C stops");
     while (!status) {

@@ -210,6 +210,28 @@ static int place(struct page *p, const struct store_event *e, uint64_t parent, s
     return err ? err : keep_path(p->b, name, out);
 }
 
+struct access_change {
+    struct {
+        uint32_t mode, uid, gid;
+    } was, now;
+};
+
+/* For an event that changes the attributes of a directory. */
+static int keep_access_change(struct page *p, const struct store_event *e, struct feed_event *to)
+{
+    struct store_dir_at was, now;
+    struct access_change change;
+    int err = store_dir_at(p->reader, e->rev, e->sub - 1, e->ino, &was);
+
+    if (!err)
+        err = store_dir_at(p->reader, e->rev, e->sub, e->ino, &now);
+    if (err)
+        return err == QE_NOENT ? 0 : err;
+    change = (struct access_change){{was.mode, was.uid, was.gid}, {now.mode, now.uid, now.gid}};
+    to->has_access_change = memcmp(&change.was, &change.now, sizeof change.was) != 0;
+    return to->has_access_change ? buf_append(&p->b->text, &change, sizeof change) : 0;
+}
+
 static int add_event(struct page *p, const struct store_event *e)
 {
     bool is_dir = store_ino_kind(e->ino) == STORE_DIR;
@@ -227,6 +249,8 @@ static int add_event(struct page *p, const struct store_event *e)
     to = &b->events[b->n_events];
     *to = (struct feed_event){.rev = e->rev, .sub = e->sub, .op = e->op, .kind = store_ino_kind(e->ino), .ino = e->ino, .cause = b->text.len, .cause_len = e->cause.len};
     err = buf_append(&b->text, e->cause.data, e->cause.len);
+    if (!err && is_dir && e->op == STORE_EV_ATTRIB)
+        err = keep_access_change(p, e, to);
     if (!err)
         err = place(p, e, e->parent, e->name, &to->now);
     if (!err && e->op == STORE_EV_RENAME)
@@ -290,11 +314,11 @@ static bool within(const char *path, size_t len, const char *base, size_t base_l
 }
 
 /* Whether the stream shows events of this name, if it is visible. */
-static bool about(const struct feed_filter *f, const struct feed_block *b, const struct feed_place *p, bool moved_dir)
+static bool about(const struct feed_filter *f, const struct feed_block *b, const struct feed_place *p, bool affects_below)
 {
     const char *path = (const char *)b->text.data + p->path;
 
-    return within(path, p->len, f->path, f->len) || (moved_dir && within(f->path, f->len, path, p->len));
+    return within(path, p->len, f->path, f->len) || (affects_below && within(f->path, f->len, path, p->len));
 }
 
 enum { ABOVE_UNKNOWN, ABOVE_OPEN, ABOVE_SHUT };
@@ -368,13 +392,25 @@ static bool is_shown(const struct feed_filter *f, const struct feed_block *b, co
     return f->shows(f->data, path, moved_dir);
 }
 
+/* Whether the event lets the reader search a directory that was closed to them. */
+static bool opens_dir(const struct feed_filter *f, const struct feed_block *b, const struct feed_event *e)
+{
+    struct access_change change;
+
+    if (!e->has_access_change || f->shows || f->who.uid == 0)
+        return false;
+    memcpy(&change, b->text.data + e->cause + e->cause_len, sizeof change);
+    return !perm_allows(&f->who, change.was.mode, change.was.uid, change.was.gid, PERM_SEARCH) &&
+           perm_allows(&f->who, change.now.mode, change.now.uid, change.now.gid, PERM_SEARCH);
+}
+
 enum feed_seen feed_sees(const struct feed_filter *f, const struct feed_block *b, size_t i, struct feed_sight *sight)
 {
     const struct feed_event *e = &b->events[i];
     bool moved = e->op == STORE_EV_RENAME, moved_dir = moved && e->kind == STORE_DIR;
     unsigned seen = FEED_HIDDEN;
 
-    if (!about(f, b, &e->now, moved_dir) && !(moved && about(f, b, &e->was, moved_dir)))
+    if (!about(f, b, &e->now, moved_dir || opens_dir(f, b, e)) && !(moved && about(f, b, &e->was, moved_dir)))
         return FEED_HIDDEN;
     if (f->shows ? is_shown(f, b, &e->now, moved_dir) : visible(f, b, &e->now, sight))
         seen = FEED_NEW;

@@ -34,6 +34,7 @@ struct feed_event {
     int32_t sub;
     enum store_event_op op;
     enum store_kind kind;
+    bool has_access_change; /* of a directory; `text` has its permissions behind the cause */
     uint64_t ino;
     struct feed_place now, was; /* `was`: of a rename */
     size_t cause, cause_len;    /* in `text` */
@@ -91,7 +92,10 @@ void feed_sight_clear(struct feed_sight *s); /* also before the filter is freed 
 /* What a stream shows of event `i`: nothing, or of a rename the old name, the new one or both.
  *
  * A stream shows events of its path and of everything below it. It also shows the rename of a
- * directory above its path. A name is shown only to those who could have found it when the event
+ * directory above its path, and new permissions that let the reader search such a directory, since
+ * events below it were hidden until then.
+ *
+ * A name is shown only to those who could have found it when the event
  * happened: they may search every directory above it, and may read those whose entry is not on the
  * stream's own path. A rename with one visible name is shown as a deletion or as something new.
  * `sight` may be NULL. */

@@ -31,13 +31,6 @@ static int check_log(struct client *c, const char *path, const char *typed)
                        c->reason ? c->reason : client_strerror(error));
 }
 
-static void add_event(struct events *out, int64_t rev, const char *what, const char *path)
-{
-    char *copy = client_memory(strdup(path));
-
-    events_add(out, &(struct event){.line = copy, .rev = rev, .what = what, .path = copy});
-}
-
 static const char *word_for(const struct path_entry *was, const struct path_entry *is)
 {
     if (was && (was->mode & S_IFMT) == (is->mode & S_IFMT) && was->hash == is->hash)
@@ -54,13 +47,13 @@ static void add_differences(struct events *out, const struct path_listing *befor
         const struct path_entry *e = &before->list[i];
 
         if (!e->is_way && !path_listing_find(now, e->path))
-            add_event(out, rev, S_ISDIR(e->mode) ? "rmdir" : "delete", e->path);
+            events_add_plain(out, rev, S_ISDIR(e->mode) ? "rmdir" : "delete", e->path);
     }
     for (size_t i = 0; i < now->n; i++) {
         const struct path_entry *e = &now->list[i], *was = path_listing_find(before, e->path);
 
         if (!e->is_way && (!was || path_entries_differ(was, e)))
-            add_event(out, rev, word_for(was, e), e->path);
+            events_add_plain(out, rev, word_for(was, e), e->path);
     }
 }
 
