@@ -208,6 +208,7 @@ add_library(qfs_fs STATIC
     mount/commit/order.c
     mount/commit/reread.c
     mount/commit/rules.c
+    mount/commit/waiter.c
     mount/control/at.c
     mount/control/at_rev.c
     mount/control/bookmarks.c
@@ -267,10 +268,12 @@ add_library(qfs_fs STATIC
     mount/file/holder.c
     mount/file/inode.c
     mount/file/kept.c
+    mount/file/key_name.c
     mount/file/loss.c
     mount/file/mirror.c
     mount/file/noted.c
     mount/file/pages.c
+    mount/file/pinned.c
     mount/file/program.c
     mount/file/relation.c
     mount/file/rights.c

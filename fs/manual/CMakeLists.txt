@@ -61,4 +61,3 @@ install(FILES mount.fuse.quorumfs.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
 
 add_custom_target(manual DEPENDS ${outputs})
 add_dependencies(quorumfs manual) # `--target quorumfs` is enough for `cmake --install`
-target_sources(qfs_fs PRIVATE ../mount/commit/waiter.c ../mount/file/key_name.c ../mount/file/pinned.c)
