@@ -232,11 +232,17 @@ static bool awaits_copy(struct replica *r, int err)
     return atomic_load(&r->applier.broken) || (err == QE_CORRUPT && pause_for_damage(r, store_errmsg(r->store)));
 }
 
+/* The entry counts as applied before its writer is answered. Otherwise the writer's next request could
+ * find the store behind, and ask the cluster. Results come after all other news of their batch. */
 static void result_cb(void *data, const struct store_result *result)
 {
     struct replica *r = data;
+    struct store_position pos;
 
+    store_position(r->store, &pos);
+    applier_show(r, pos.applied, pos.term);
     r->hooks->result(r, result);
+    (void)FAILPOINT("replica.answered");
 }
 
 static bool is_local_cb(void *data, uint64_t session, uint64_t seq)

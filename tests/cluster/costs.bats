@@ -26,6 +26,16 @@ cluster_that_can_lag() {
     costs pause
 }
 
+@test "a writer needs no read barrier to see its own write" {
+    needs_failpoints
+    cluster_init
+    machines_start 1 3
+    QUORUMFS_FAILPOINTS=replica.answered=stall:10 machines_start 2
+    wait_all_serve
+    leads 1
+    costs own
+}
+
 @test "a new file on a follower does not wait for other new names, but a stat of its directory does" {
     cluster_that_can_lag
     costs names

@@ -1,4 +1,4 @@
-"""costs.py ROOT pause|names|links|rights: the cases of costs.bats."""
+"""costs.py ROOT pause|own|names|links|rights: the cases of costs.bats."""
 
 import contextlib
 import ctypes
@@ -39,6 +39,20 @@ def pause() -> None:
             counts.append((flushes(disk) - before[0], barriers(mount) - before[1]))
         medians = [statistics.median(each) for each in zip(*counts)]
         assert medians == [1, 1], f"flushes and barriers on {mount.name}: {counts}"
+
+
+def own() -> None:
+    """The read lease ends with each pause of a busy machine, so the best of many series counts."""
+    writes, counts = 10, []
+    (FOLLOWER / "f").touch()
+    for _ in range(10 * ROUNDS):
+        before = barriers(FOLLOWER)
+        for _ in range(writes):
+            (FOLLOWER / "f").write_text("x")
+        counts.append(barriers(FOLLOWER) - before)
+        if counts[-1] == 0:
+            return
+    raise AssertionError(f"barriers for {writes} writes: {counts}")
 
 
 @contextlib.contextmanager
@@ -116,4 +130,4 @@ def rights() -> None:
         assert isinstance(error, PermissionError), f"round {i}: the open has ended with {error}"
 
 
-{"pause": pause, "names": names, "links": links, "rights": rights}[sys.argv[2]]()
+{"pause": pause, "own": own, "names": names, "links": links, "rights": rights}[sys.argv[2]]()
