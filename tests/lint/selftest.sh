@@ -95,7 +95,7 @@ done
 mv "$tree/store/a.c" "$tree/store/base"
 finds format.sh 'a name in the list of old files that is gone'
 for line in 'const char *p = "/proc/%d/stat";' '#include "fs/mount/host/proc_table.h"' 'int n = process_vm_readv(1, 0, 0, 0, 0, 0);' \
-    'int n = fuse_lowlevel_notify_inval_inode(0, 1, 0, 0);'; do
+    'int n = fuse_lowlevel_notify_inval_inode(0, 1, 0, 0);' 'int n = proc_call_of(1, 0);'; do
     echo "$line" >>"$tree/fs/d.c"
     finds layers.sh "$line"
 done

@@ -17,6 +17,8 @@
 #include "fs/mount/inotify/replay.h"
 #include "store/base/clock.h"
 
+enum { CALLER_LOOK_MS = 1, CALLER_PATIENCE_NS = 10000000 };
+
 struct late_request {
     struct late_request *next;
     struct fuse_buf buf; /* owns its memory */
@@ -27,6 +29,7 @@ struct late_request {
 struct late {
     size_t n;            /* commits that nobody waits for and that are on their way */
     bool look;           /* one of them was settled since late_serve looked */
+    bool awaits_caller;  /* a request waits until its caller sleeps */
     uint64_t n_commits;  /* fs->n_commits when late_serve looked */
     struct late_request *first, **last;
 };
@@ -247,6 +250,20 @@ static bool has_to_wait(struct fs *fs, const struct fuse_buf *request, bool is_o
     return u.kind != USE_OTHER && waits_by_rules(fs, header->nodeid, &u);
 }
 
+/* A copy may have to wait a moment for its caller (file/clamp.h). It waits here and not in wait/caller.h,
+ * so that no other request comes between it and the commits that the rules put before it. */
+static bool waits_for_caller(struct fs *fs, const struct fuse_buf *request)
+{
+    const struct fuse_in_header *header = request->mem;
+    const struct fuse_copy_file_range_in *copy = (const void *)(header + 1);
+    const struct handle *source = header->opcode == FUSE_COPY_FILE_RANGE ? use_of(header).source : NULL;
+
+    if (!source || !clamp_awaits_caller(source, (pid_t)header->pid, (off_t)copy->off_in, copy->len))
+        return false;
+    fs->late->awaits_caller = true;
+    return true;
+}
+
 /* Notes a request that is kept, if it is a truncation or an lseek. */
 static void note_wait(struct fs *fs, struct late_request *r)
 {
@@ -261,7 +278,7 @@ bool late_keep(struct fs *fs, const struct fuse_buf *request)
 {
     struct late_request *r;
 
-    if (!has_to_wait(fs, request, false))
+    if (!has_to_wait(fs, request, false) && !waits_for_caller(fs, request))
         return false;
     r = calloc(1, sizeof *r);
     if (r)
@@ -303,9 +320,10 @@ void late_serve(struct fs *fs)
     fs->late->last = &fs->late->first;
     while (r) {
         struct late_request *next = r->next;
+        const bool is_new = clock_boottime_ns() - r->since_ns < CALLER_PATIENCE_NS;
 
         r->next = NULL;
-        if (has_to_wait(fs, &r->buf, false)) {
+        if (has_to_wait(fs, &r->buf, false) || (is_new && waits_for_caller(fs, &r->buf))) {
             *fs->late->last = r;
             fs->late->last = &r->next;
         } else {
@@ -337,6 +355,11 @@ int late_tick(struct fs *fs, late_fail_cb fail)
     struct late *late = fs->late;
     struct late_request *r;
 
+    if (late->awaits_caller) {
+        late->awaits_caller = false;
+        late->look = true;
+        late_serve(fs);
+    }
     while ((r = late->first) && waiter_is_overdue(fs, r->since_ns)) {
         late->first = r->next;
         if (!late->first)
@@ -348,6 +371,8 @@ int late_tick(struct fs *fs, late_fail_cb fail)
             noted_serve(fs, &r->buf);
         free_request(r);
     }
+    if (late->awaits_caller)
+        return CALLER_LOOK_MS;
     return late->first ? WAITER_TICK_MS : -1;
 }
 

@@ -20,5 +20,7 @@ void clamp_note(const struct inode *in, int64_t size);
 /* The thread copies `size` bytes at `off`, where `h` shows `left` more. True: the copy has to be
  * refused, because it may end too early. */
 bool clamp_check(struct handle *h, pid_t tid, off_t off, size_t size, size_t left);
+/* Whether clamp_check would need the system call of a thread that does not sleep yet. */
+bool clamp_awaits_caller(const struct handle *h, pid_t tid, off_t off, size_t size);
 
 #endif
