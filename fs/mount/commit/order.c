@@ -3,6 +3,7 @@
 #include <fcntl.h>
 
 #include "fs/mount/commit/rules.h"
+#include "fs/mount/file/holder.h"
 #include "fs/mount/host/proc.h"
 
 static bool does(enum operation op, enum rule_then then, const struct call *c,
@@ -224,13 +225,34 @@ int order_edit(const struct inode *in, struct handle **h, pid_t tid)
 
 /* ---- Rights ---- */
 
+static bool is_copy(const struct call *c, const struct handle *h)
+{
+    const struct draft *d = &h->draft;
+    const bool is_first_content = h->makes && d->edits.bytes && !h->cursor.size && !d->in_flight;
+    const bool is_set_back =
+        h->in->kept && d->mtime_ns != d->ctime_ns && d->mtime_ns < h->in->kept->ctime_ns;
+
+    return is_first_content && is_set_back && !h->readable && !h->append && !h->in->creation &&
+           !holder_locks(h->in) && proc_is_in(c->tid, h->tgid);
+}
+
+bool order_is_copying(const struct call *c)
+{
+    const struct handle *o = handle_first(c->in);
+
+    while (o && !is_copy(c, o))
+        o = handle_next(o);
+    return o;
+}
+
 static bool takes_rights(const struct call *c, const struct handle *h)
 {
     const struct draft *d = &h->draft;
     const bool overwrites = d->edits.n && h->cursor.size && !draft_only_appends(d);
     const bool has_rights = d->rights.valid && !d->rights.are_sent;
 
-    return (draft_is_whole(d) || overwrites || has_rights) && does(OP_RIGHTS, THEN_JOIN, c, h);
+    return (draft_is_whole(d) || overwrites || has_rights || is_copy(c, h)) &&
+           does(OP_RIGHTS, THEN_JOIN, c, h);
 }
 
 bool order_is_replacing(const struct call *c)

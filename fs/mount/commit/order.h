@@ -53,5 +53,9 @@ void order_abandon(const struct handle *h);        /* the same, but it leaves no
 void order_committed(struct handle *h);
 /* Another thread has replaced it, and nothing more will be written. Only its rights stay. */
 void order_give_way(struct handle *h);
+/* Whether the caller has made the file, is writing its first content, and has given that an earlier
+ * time, as cp -a and tar do. That time and the rights are then committed with the content. A lock
+ * file or a pid file may stay open for ever, but nobody sets its time back. */
+bool order_is_copying(const struct call *c);
 
 #endif

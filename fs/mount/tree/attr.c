@@ -394,14 +394,15 @@ static int attr_truncate(struct fs *fs, struct inode *in, struct handle **h, pid
 }
 
 /* The coming commit of `h` gets the time, or it would set that of the last write. A content that the caller's script has
- * replaced keeps its own, and `op` loses it: a copy that stops halfway must not look finished. */
+ * replaced keeps its own, and `op` loses it: a copy that stops halfway must not look finished. The same goes for
+ * the copy into a new file, which saves a commit. */
 static void attr_set_time(struct handle *h, pid_t tid, struct store_op *op)
 {
     const struct call by = call_by_name(h->in, tid);
 
     h->draft.mtime_ns = op->mtime_ns;
     h->draft.ctime_ns = clock_realtime_ns();
-    if (h->draft.state == DRAFT_WHOLE && h->cursor.size && relation_is_script(&by, h))
+    if ((h->draft.state == DRAFT_WHOLE && h->cursor.size && relation_is_script(&by, h)) || order_is_copying(&by))
         op->valid &= ~(uint32_t)STORE_ATTR_MTIME;
 }
 

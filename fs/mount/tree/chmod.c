@@ -138,15 +138,16 @@ static void decide(fuse_req_t req, struct change *c)
     const struct inode *in = inode_find(fs, c->node);
     const struct call by = call_by_name(in, fuse_req_ctx(req)->pid);
     struct store_attr now;
-    const bool has_bytes =
-        in && !store_getattr(fs->reader, STORE_HEAD, c->set.ino, &now) && now.size;
+    const bool is_stored = in && !store_getattr(fs->reader, STORE_HEAD, c->set.ino, &now);
+    const bool has_bytes = is_stored && now.size;
+    const bool may_join = is_stored && (has_bytes || order_is_copying(&by) || order_has_rights(in));
 
     if (has_bytes && !c->has_pages && may_have_changed_pages(in)) {
         c->has_pages = true;
         work_start(fs, fetch_pages, req, go_on, c);
         return;
     }
-    if (!has_bytes || !order_is_replacing(&by)) {
+    if (!may_join || !order_is_replacing(&by)) {
         set_at_once(req, in, c);
     } else if (narrow(req, &by, c, &now)) {
         return;
