@@ -16,6 +16,8 @@ use_settings_of_unit() {
     export "$(sed -n 's/^Environment=//p' "$unit")"
 }
 
+flushes_take() { for n in 1 2 3; do disk_is "$n" "$1"; done; } # flushes_take MILLISECONDS
+
 setup_file() {
     PATIENT=()
     netns_file 4
@@ -23,7 +25,6 @@ setup_file() {
     use_settings_of_unit
     slow_disks
     sick_cluster
-    for n in 1 2 3; do disk_is "$n" 10; done
     touch "$QFS_ROOT/table"
 }
 
@@ -37,6 +38,7 @@ teardown_file() {
 setup() {
     use_settings_of_unit
     enter_cluster_test
+    flushes_take 10
 }
 
 teardown() {
@@ -80,15 +82,21 @@ restarts() { # restarts HUP|KILL
     done
 }
 
-# cuts COUNT SECONDS: of the leader and of a follower, by turns.
+# cuts COUNT SECONDS: of the leader and of a follower, by turns. One close comes when the member knows
+# that it has no leader.
 cuts() {
     local i n writer
     for ((i = 0; i < $1; i++)); do
         if ((i % 2)); then n=$(a_follower); else n=$(wait_leader); fi
+        rm -f "$OUT"/slow.*.open
+        touch "$OUT/slow"
+        wait_until 30 test -e "$OUT/slow.$n.open"
         unplug "$n"
         change_quiet_file "$n" 3>&- &
         writer=$!
-        nap "$2"
+        nap 2.5
+        rm "$OUT/slow"
+        nap "$(($2 - 3)).5"
         plug "$n"
         wait "$writer"
         wait_all_follow
@@ -101,6 +109,7 @@ cuts() {
 # bats test_tags=slow
 @test "a handover fails no call" {
     jobs_start
+    flushes_take 60 # so the election takes longer than a heartbeat
     handovers "$(rounds_of 3 20)"
     jobs_judge handover
     no_call_has_failed 1 2 3
@@ -192,7 +201,7 @@ cuts() {
 
 # bats test_tags=timed
 @test "no echo is lost in 10 cuts of 30 s" {
-    jobs_start append
+    jobs_start append slow
     cuts 10 30
     jobs_judge '10 cuts of 30 s'
 }
@@ -201,7 +210,7 @@ cuts() {
 @test "no echo is lost in 30 cuts of 3 s with the default timeouts" {
     unset QUORUMFS_DEFAULT_CLOSE_TIMEOUT
     for n in 1 2 3; do on "$n" restart HUP; done
-    jobs_start append
+    jobs_start append slow
     cuts 30 3
     jobs_judge '30 cuts of 3 s, defaults'
 }

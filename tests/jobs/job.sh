@@ -24,6 +24,15 @@ job_append() { echo "$round" >>"$dir/append.$me"; }
 job_create() { echo "$round" >"$dir/create.$me/$round"; }
 job_synced() { echo "$round" >>"$dir/synced.$me" && sync "$dir/synced.$me"; }
 
+# A slow command. It keeps its file open while OUT/slow exists, so its close can be put into an event.
+job_slow() {
+    pace
+    {
+        echo "$round" || return 1
+        while [ -e "$out/slow" ]; do : >"$report.open" && pace; done
+    } >>"$dir/slow.$me"
+}
+
 # value_of NUMBER: sets $value to between one and three lines, each of which names the number.
 value_of() {
     value="<$1>"
