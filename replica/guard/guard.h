@@ -141,6 +141,7 @@ struct guard {
     int64_t heard_ns;          /* when a leader of our term, or a later one, last sent something */
     int64_t promised_ns;       /* until then a promise counts */
     struct raft_message stand; /* a TimeoutNow that has to wait; type 0: none */
+    raft_term refused_term;    /* the last one in which a voter has refused us its vote */
     bool defers_lead;          /* the only voter leads when it no longer abstains */
 
     /* guard_leader.c and guard_members.c */

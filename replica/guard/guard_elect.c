@@ -8,6 +8,8 @@
 enum {
     GONE_TICKS = 3,   /* at most, until a candidate follows a leader that is gone */
     VOTE_VERSION = 2, /* of libraft's answer to a candidate, from which on `pre_vote` is valid */
+    VOTE_ALLOWANCE_TIMEOUTS = 3,
+    VOTE_ALLOWANCE_MAX_MS = 3000,
 };
 
 /* ---- Promises ---- */
@@ -92,7 +94,11 @@ void guard__send_vote(struct guard *g, struct raft_message m)
  * has begun. That would depose the leader. */
 void guard__receive_vote(struct guard *g, struct raft_message *m)
 {
-    m->request_vote_result.version = VOTE_VERSION;
+    struct raft_request_vote_result *result = &m->request_vote_result;
+
+    result->version = VOTE_VERSION;
+    if (!result->pre_vote && !result->vote_granted && result->term == guard_term(g))
+        g->refused_term = result->term;
     if (g->raft->state == RAFT_CANDIDATE || !rule(g, GUARD_LATE_VOTE))
         guard__deliver(g, m);
 }
@@ -137,16 +143,32 @@ void guard_member_gone(struct guard *g, raft_id id)
 }
 
 /* Nothing was sent or heard during the write, so that time does not count for the election timer.
- * A candidate waits as long again, since its voters have to make the same write. */
+ */
 void guard__elect_stored(struct guard *g, raft_time took)
 {
-    struct raft *r = g->raft;
+    if (rule(g, GUARD_SLOW_VOTE) && !leads(g))
+        g->raft->election_timer_start += took;
+}
 
-    if (!rule(g, GUARD_SLOW_VOTE) || leads(g))
-        return;
-    r->election_timer_start += took;
-    if (r->state == RAFT_CANDIDATE)
-        r->candidate_state.randomized_election_timeout += (unsigned)MIN(took, VOTE_WRITE_MAX_MS);
+/* A voter is silent while it writes a new term, so it gets this much time beyond the election
+ * timeout. That write and an append before it can each take two flushes of a second. */
+raft_time guard__vote_allowance(const struct guard *g)
+{
+    if (!rule(g, GUARD_SLOW_VOTE))
+        return 0;
+    return MIN(VOTE_ALLOWANCE_TIMEOUTS * g->raft->election_timeout, VOTE_ALLOWANCE_MAX_MS);
+}
+
+/* Another term would only make slow voters write again. A refusal suggests a split vote, which
+ * waiting does not resolve. */
+static bool awaits_votes(const struct guard *g)
+{
+    const struct raft *r = g->raft;
+    raft_time wait = r->candidate_state.randomized_election_timeout;
+
+    if (!r->candidate_state.in_pre_vote && g->refused_term != guard_term(g))
+        wait += guard__vote_allowance(g);
+    return now_ms(g) < r->election_timer_start + wait;
 }
 
 /* After a lost election libraft begins the next term without a pre-vote, and keeps a handover's
@@ -156,8 +178,7 @@ static void retry_with_pre_vote(struct guard *g)
 {
     struct raft *r = g->raft;
 
-    if (!rule(g, GUARD_RETRY) || r->state != RAFT_CANDIDATE ||
-        now_ms(g) < r->election_timer_start + r->candidate_state.randomized_election_timeout)
+    if (!rule(g, GUARD_RETRY) || r->state != RAFT_CANDIDATE)
         return;
     r->candidate_state.in_pre_vote = true;
     r->candidate_state.disrupt_leader = false;
@@ -176,7 +197,7 @@ void guard__elect_tick(struct guard *g)
         r->election_timer_start = now_ms(g);
     else if (g->defers_lead && !g->hooks.abstains(g->hooks.data))
         stand_in(g, 0);
-    else if (is_follower && (abstains(g) || g->writes))
+    else if (is_follower ? abstains(g) || g->writes : awaits_votes(g))
         return;
     retry_with_pre_vote(g);
     guard__step(g, (struct raft_event){.type = RAFT_TIMEOUT});

@@ -6,10 +6,6 @@
 #include "replica/guard/guard.h"
 #include "store/base/err.h"
 
-/* An election allows for so long a write of a term and a vote. With flushes of a second, that is
- * the write itself and an append before it, which can take two. */
-enum { VOTE_WRITE_MAX_MS = 3000 };
-
 static inline bool rule(const struct guard *g, enum guard_rule r)
 {
     return !(g->off & (unsigned)r);
@@ -75,6 +71,7 @@ void guard__receive_vote_request(struct guard *g, struct raft_message *m);
 void guard__receive_vote(struct guard *g, struct raft_message *m);
 void guard__send_vote(struct guard *g, struct raft_message m);
 void guard__elect_stored(struct guard *g, raft_time took); /* the term and the vote */
+raft_time guard__vote_allowance(const struct guard *g);
 void guard__elect_tick(struct guard *g);
 void guard__elect_finish(struct guard *g);
 

@@ -275,6 +275,17 @@ int guard_transfer(struct guard *g, raft_id to)
     return guard__step(g, (struct raft_event){.type = RAFT_TRANSFER, .transfer.server_id = to});
 }
 
+/* After a handover, the old leader's vote has sufficed. If that member then stops, the majority
+ * needs one that may still be writing the term. Stepping down would make it write another. */
+static void excuse_slow_voters(struct guard *g)
+{
+    if (now_ms(g) - g->led_since >= guard__vote_allowance(g))
+        return;
+    for (unsigned i = 0; i < g->n_followers; i++)
+        if (!g->followers[i].was_heard && guard__role_of(g, g->followers[i].id) == RAFT_VOTER)
+            guard__leader_hears(g, g->followers[i].id);
+}
+
 /* libraft takes a follower for absent that has not answered since election_timer_start, and moves
  * that time with each tick. An absent one gets new entries only with a heartbeat. So answers are
  * counted only once in an election timeout.
@@ -287,6 +298,7 @@ void guard__leader_tick(struct guard *g)
     const raft_time now = now_ms(g);
     const bool counts = now - g->contacts_counted_at >= r->election_timeout;
 
+    excuse_slow_voters(g);
     if (g->steps_down)
         r->election_timer_start = now + 1;
     else if (rule(g, GUARD_CONTACT))

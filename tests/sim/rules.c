@@ -749,13 +749,24 @@ static bool candidates_wait_for_slow_voters(void)
     return raft_state(m->raft) == RAFT_LEADER;
 }
 
+static bool new_leaders_wait_for_slow_voters(void)
+{
+    begin(1, 3, 1, NULL, 0);
+    become_leader(2);
+    run(3 * ELECTION_MS * MS);
+    if (raft_state(m->raft) != RAFT_LEADER)
+        return false;
+    run(3 * ELECTION_MS * MS);
+    return raft_state(m->raft) != RAFT_LEADER;
+}
+
 static bool a_lost_election_is_followed_by_a_pre_vote(void)
 {
     const struct raft_request_vote *request;
 
     begin(2, 3, 1, NULL, 0);
     take_over_in_term_3();
-    run(5 * ELECTION_MS * MS);
+    run(8 * ELECTION_MS * MS);
     request = &last_sent(RAFT_REQUEST_VOTE)->request_vote;
     return guard_term(m->guard) == 3 && request->pre_vote && !request->disrupt_leader;
 }
@@ -1003,6 +1014,7 @@ static const struct {
     {"who_is_full_takes_no_entries", GUARD_FULL, who_is_full_takes_no_entries},
     {"who_is_full_asks_for_nothing", GUARD_BACKPRESSURE, who_is_full_asks_for_nothing},
     {"candidates_wait_for_slow_voters", GUARD_SLOW_VOTE, candidates_wait_for_slow_voters},
+    {"new_leaders_wait_for_slow_voters", GUARD_SLOW_VOTE, new_leaders_wait_for_slow_voters},
     {"a_lost_election_is_followed_by_a_pre_vote", GUARD_RETRY, a_lost_election_is_followed_by_a_pre_vote},
     {"markers_meet_truncations_and_installs", 0, markers_meet_truncations_and_installs},
     {"long_messages_are_heartbeats", 0, long_messages_are_heartbeats},
