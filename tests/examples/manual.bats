@@ -78,6 +78,35 @@ load ../lib/manual
     reads_greeting 3 moved
 }
 
+renumber() { # renumber OLD_NET NEW_NET
+    local n
+    for n in 1 2 3; do
+        at $n ip address add "$2.$n/24" dev eth0
+        at $n ip address delete "$1.$n/24" dev eth0
+        at $n ip route replace default dev eth0
+    done
+}
+
+# bats test_tags=slow
+@test "all members get new addresses at once, and keep their cluster" {
+    local n on_others=()
+    three_members
+    write_greeting before
+    renumber 10.77.0 10.88.0
+    for n in 2 3; do
+        mapfile -t -O ${#on_others[@]} on_others < <(sed -n "/^### Give all members new/,/^####/ {
+            s/= 10.88.0.1/= 10.88.0.$n/; s/^host1#/host$n#/p }" "$BATS_TEST_DIRNAME/../../fs/manual/guide.md")
+    done
+    QUORUMFS_TIMEOUT=5s types guide.md#give-all-members-new-addresses "${on_others[@]}" \
+        guide.md#remove-the-redirection \
+        host{2,3}'# quorumfs status --wait && iptables -t nat -F OUTPUT' \
+        host{1,2,3}'# systemctl restart quorumfs@q && quorumfs status --wait'
+    for n in 1 2 3; do reads_greeting $n before; done
+    write_greeting after
+    reads_greeting 3 after
+    renumber 10.88.0 10.77.0
+}
+
 # bats test_tags=slow
 @test "a dead member is replaced by a machine of the same name" {
     three_members
