@@ -101,6 +101,17 @@ def reload_in_an_outage(system: Container) -> None:
     publish(system, "saved")
 
 
+def read_the_journal(system: Container) -> None:
+    journal = "journalctl -u quorumfs@q -o cat"
+    release = system.run("quorumfs --version").split()[1]
+    wait_for(system, f"{journal} | grep 'regained the majority'")
+    assert f"quorumfs: release {release} starts" in system.run(journal).splitlines()
+    warnings = system.run(f"{journal} -p warning")
+    assert "lost the majority" in warnings and "leads term" not in warnings, warnings
+    system.call("systemctl start quorumfs@missing; systemctl stop quorumfs@missing")
+    wait_for(system, "journalctl -t quorumfs -p err | grep 'if its disk is not mounted'")
+
+
 def restore(system: Container) -> None:
     system.run("quorumfs backup /srv/backup.db --mount /mnt/q")
     publish(system, "mistake")
@@ -119,8 +130,10 @@ def restore(system: Container) -> None:
 def main() -> None:
     system = Container(Path(sys.argv[1]), Path(sys.argv[2]))
     try:
-        for step in (install, configure, boot_before_the_others, reload_in_an_outage, restore):
+        for step in (install, configure, boot_before_the_others, reload_in_an_outage):
             step(system)
+        read_the_journal(system)
+        restore(system)
     except AssertionError:
         print(system.call("journalctl -n 60").stdout)
         raise

@@ -54,16 +54,15 @@ last_word_on_majority() { grep -oP '\w+(?= the majority)' "$QFS_ROOT/m$1.log" | 
     becomes "the majority" regained last_word_on_majority 1
 }
 
+# So it is for a leader that was frozen, until it hears of its successor.
 # bats test_tags=timed
-@test "a leader that was frozen does not say that the others have lost their sessions" {
+@test "a leader without a majority does not say that the others have lost their sessions" {
     # shellcheck disable=SC2034 # it steps down only after the sessions' time is over
     PATIENT=(--session-ttl 2s --election-timeout 4s)
     sick_cluster
-    for n in 2 3; do flock "$QFS_ROOT/m$n/lock" true; done
-    member_pause 1
-    new_leader 1
-    wait_until 30 grep 'member 1 was not heard of' "$M2.log" "$M3.log"
-    member_resume 1
-    recovers 1
-    same "false lines" "$(grep 'member [23] was not heard of' "$M1.log")" ''
+    machines_kill 3
+    wait_until 30 grep 'member 3 was not heard of' "$M1.log"
+    machines_kill 2
+    becomes "the leader" 0 said_by 1 leader
+    same "false lines" "$(grep 'member 2 was not heard of' "$M1.log")" ''
 }
