@@ -25,7 +25,6 @@ struct held { /* what a user knows of a lock */
     uint64_t request;     /* the newest */
     bool asked, giving;   /* for it; to give it back, or to wait no more */
     bool answered;        /* it is held, or waits */
-    bool old;             /* asked for before a lapse, and not answered: it is lost, whatever the answer */
     int64_t token;        /* 0: does not have it, as far as he knows */
 };
 
@@ -354,12 +353,11 @@ static void lock_cb(struct replica_request *req, int err, int64_t rev, uint64_t 
     struct held *h = req->data;
 
     (void)ino;
-    if (h->old || (err && err != QE_QUEUED))
+    if (err && err != QE_QUEUED)
         h->asked = false;
     else if (err == 0)
         h->token = rev;
     h->answered = true;
-    h->old = false;
 }
 
 static void given_cb(struct replica_request *req, int err, int64_t rev, uint64_t ino)
@@ -369,7 +367,7 @@ static void given_cb(struct replica_request *req, int err, int64_t rev, uint64_t
     (void)err;
     (void)rev;
     (void)ino;
-    h->asked = h->giving = h->old = false;
+    h->asked = h->giving = false;
 }
 
 static void user_of_lock(struct lives *l, unsigned k)
@@ -414,6 +412,8 @@ static void users_turn(struct member *m, void *arg)
         user_of_lease(l, lease);
 }
 
+static void give_up(struct lives *l, unsigned k);
+
 static void lapsed(void *data)
 {
     struct lives *l = data;
@@ -421,11 +421,8 @@ static void lapsed(void *data)
     world.count.lapses++;
     if (world.tenant)
         world.tenant->lapsed(l->m);
-    for (unsigned k = 0; k < LOCKS; k++) {
-        l->holds[k].token = 0;
-        l->holds[k].old = l->holds[k].asked && !l->holds[k].answered;
-        l->holds[k].asked = l->holds[k].old;
-    }
+    for (unsigned k = 0; k < LOCKS; k++)
+        give_up(l, k);
 }
 
 /* ---- What must hold ------------------------------------------------------------------------------------------------------ */
@@ -493,6 +490,12 @@ void lives_told(void *data, const struct store_life_event *e, size_t n)
     life_news_feed(&m->lives->r, e, n);
 }
 
+static void lose(struct held *h)
+{
+    h->token = 0;
+    h->asked = h->asked && !h->answered;
+}
+
 void lives_locks(void *data, const struct store_lock_event *e, size_t n)
 {
     struct member *m = data;
@@ -513,7 +516,7 @@ void lives_locks(void *data, const struct store_lock_event *e, size_t n)
         if (e[i].kind == STORE_LOCK_GRANTED && l->holds[k].asked && !l->holds[k].giving)
             l->holds[k].token = e[i].token;
         else if (e[i].kind == STORE_LOCK_LOST)
-            l->holds[k].token = 0;
+            lose(&l->holds[k]);
     }
 }
 

@@ -356,6 +356,7 @@ static void test_lapse_takes_what_is_held(void **state)
 
     (void)state;
     answer(0, 0, 100);
+    listed[1].request = 0; /* a copy of the database hides the event */
     locks_lapsed(&fs);
     locks_look(&fs);
     assert_int_equal(told.n_lost, 1);
@@ -365,6 +366,25 @@ static void test_lapse_takes_what_is_held(void **state)
     locks_drop(&fs, l, on_settled, NULL);
     locks_tick(&fs);
     assert_int_equal(told.n_settled, 1);
+    assert_int_equal(n_commands, 1);
+}
+
+static void test_doubt_ends_when_the_row_is_found(void **state)
+{
+    struct lock *l = ask(STORE_LOCK_WHOLE, true);
+
+    (void)state;
+    answer(0, 0, 100);
+    locks_lapsed(&fs);
+    assert_false(locks_is_held(l));
+    holds = false;
+    locks_look(&fs);
+    holds = true;
+    assert_false(locks_is_held(l));
+    now_ns += INT64_C(1000000000);
+    locks_tick(&fs);
+    assert_true(locks_is_held(l));
+    assert_int_equal(told.n_lost, 0);
     assert_int_equal(n_commands, 1);
 }
 
@@ -930,6 +950,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_lapse_queues_anew, setup, teardown),
         cmocka_unit_test_setup_teardown(test_lost_before_the_answer, setup, teardown),
         cmocka_unit_test_setup_teardown(test_lapse_takes_what_is_held, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_doubt_ends_when_the_row_is_found, setup, teardown),
         cmocka_unit_test_setup_teardown(test_install_is_compared, setup, teardown),
         cmocka_unit_test_setup_teardown(test_who_leaves_has_left, setup, teardown),
         cmocka_unit_test_setup_teardown(test_who_leaves_before_the_answer, setup, teardown),

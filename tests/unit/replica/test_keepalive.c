@@ -171,21 +171,15 @@ static void a_refusal_or_a_forgotten_question_extends_no_session(void **state)
     assert_holds_for(TTL_NS - SECOND);
 }
 
-static void a_lost_session_needs_its_lapse_a_new_answer_and_the_leaders_state(void **state)
+static void a_session_in_doubt_needs_a_new_answer_and_the_leaders_state(void **state)
 {
-    struct replica_request *lapse = &member.keepalive.lapse;
     const uint64_t early = pass(TTL_NS / 2);
 
     (void)state;
     now_ns += TTL_NS / 2;
     confirm(early, 0);
     assert_int_equal(n_losses, 1);
-    lapse->cb(lapse, QE_TIMEDOUT, 0, 0);
-    confirm(pass(0), 0);
-    assert_int_equal(n_lapses, 2);
     assert_false(replica_session_holds(&member));
-    lapse->cb(lapse, 0, 0, 0);
-    confirm(last_question, 0);
     confirm(pass(0), 9);
     member.applier.applied = 8;
     pass(0);
@@ -281,30 +275,20 @@ static void a_raised_session_ttl_counts_only_when_the_leader_has_confirmed_it(vo
     assert_holds_for(2 * TTL_NS - 3 * TTL_NS / 5);
 }
 
-static void a_lapse_is_repeated_after_each_failure_that_may_pass(void **state)
+static void a_member_never_ends_its_own_locks(void **state)
 {
-    static const int failures[] = {QE_DISKFULL, QE_NOMEM, QE_TIMEDOUT};
-    struct replica_request *lapse = &member.keepalive.lapse;
-
     (void)state;
     pass(TTL_NS);
-    for (size_t i = 0; i < sizeof failures / sizeof *failures; i++) {
-        lapse->cb(lapse, failures[i], 0, 0);
-        pass(0);
-        pass(0);
-        assert_int_equal(n_lapses, i + 2);
-    }
+    pass(TTL_NS);
+    assert_int_equal(n_lapses, 0);
     assert_int_equal(n_losses, 1);
 }
 
 /* During a gap the leader may have ended the session once more. */
 static void a_lost_session_needs_the_state_of_the_first_answer_after_the_last_gap(void **state)
 {
-    struct replica_request *lapse = &member.keepalive.lapse;
-
     (void)state;
     pass(TTL_NS);
-    lapse->cb(lapse, 0, 0, 0);
     confirm(pass(0), 10);
     confirm(pass(TTL_NS), 20);
     member.applier.applied = 10;
@@ -388,13 +372,13 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         TEST(a_session_counts_from_when_its_newest_keepalive_was_sent),
         TEST(a_refusal_or_a_forgotten_question_extends_no_session),
-        TEST(a_lost_session_needs_its_lapse_a_new_answer_and_the_leaders_state),
+        TEST(a_session_in_doubt_needs_a_new_answer_and_the_leaders_state),
         TEST(a_session_that_the_store_has_ended_is_lost_for_good),
         TEST(a_lease_is_renewed_each_third_of_its_ttl_until_nobody_keeps_it),
         TEST(a_renewal_takes_no_earlier_answer_and_fails_with_its_cause),
         TEST(a_keepalive_that_is_refused_or_cannot_be_sent_is_repeated_soon),
         TEST(a_raised_session_ttl_counts_only_when_the_leader_has_confirmed_it),
-        TEST(a_lapse_is_repeated_after_each_failure_that_may_pass),
+        TEST(a_member_never_ends_its_own_locks),
         TEST(a_lost_session_needs_the_state_of_the_first_answer_after_the_last_gap),
         TEST(a_kept_lease_is_renewed_again_if_no_answer_comes),
         TEST(more_leases_than_one_question_holds_are_renewed_at_once),
