@@ -198,6 +198,7 @@ add_library(qfs_fs STATIC
     mount/commit/flock.c
     mount/commit/flock_ask.c
     mount/commit/flock_held.c
+    mount/commit/flock_noted.c
     mount/commit/granted.c
     mount/commit/late.c
     mount/commit/locked.c
@@ -328,6 +329,7 @@ add_library(qfs_fs STATIC
     mount/linger/raw.c
     mount/linger/remains.c
     mount/linger/revive.c
+    mount/linger/unfinished.c
     mount/mount.c
     mount/ops.c
     mount/stream/fair_lock.c

@@ -11,6 +11,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include "fs/mount/host/handover.h"
 #include "fs/service/request/request.h"
 #include "fs/service/request/socket.h"
 #include "fs/etcd/server.h"
@@ -61,12 +62,21 @@ static void on_token_request(void *data, struct replica_token_request *req)
     request_answer_token(server->opt, &server->staging, req);
 }
 
+/* The mount of an earlier daemon may still be there, and the new session ends its locks. */
+static struct replica_saved_session *on_resume(void *data, const uint8_t *cluster, uint32_t member)
+{
+    (void)cluster, (void)member;
+    handover_end_session(((struct server *)data)->opt->dir);
+    return NULL;
+}
+
 static int start(struct server *server, struct buf *why)
 {
     struct replica_options options = {.data = server,
                                       .changed = on_changed,
                                       .installed = on_installed,
                                       .fatal = on_fatal,
+                                      .resume = on_resume,
                                       .token_request = on_token_request,
                                       .listen_wider = on_listen_wider};
     int err;

@@ -49,6 +49,11 @@ bool serve_is_ready(struct replica *r)
     return ready;
 }
 
+bool replica_has_fenced(struct replica *r)
+{
+    return serve_is_ready(r);
+}
+
 /* Returns whether that is news. */
 static bool note_room(struct serve *s, bool none)
 {
@@ -96,11 +101,15 @@ void serve_tick(struct replica *r, int64_t now_ns)
     struct serve *s = &r->serve;
     const int again_ms = atomic_load(&s->taken) > TAKEN_TRIES ? TAKEN_AGAIN_MS : AGAIN_MS;
 
-    if (!atomic_load(&s->refused) || now_ns - s->asked_ns < again_ms * INT64_C(1000000))
+    if (now_ns - s->asked_ns < again_ms * INT64_C(1000000))
         return;
-    s->asked_ns = now_ns;
-    atomic_store(&s->refused, false);
-    serve_begin(r);
+    if (atomic_exchange(&s->refused, false)) {
+        s->asked_ns = now_ns;
+        serve_begin(r);
+    } else if (atomic_load(&r->keepalive.resumed) && !serve_is_ready(r)) { /* locks wait for replica_has_fenced */
+        s->asked_ns = now_ns;
+        ino_want(r);
+    }
 }
 
 void serve_begin(struct replica *r)

@@ -3,7 +3,7 @@ add_subdirectory(fleet)
 # Members of a cluster in virtual time: each test is a range of seeds.
 add_library(qfs_sim_raft OBJECT check.c disk.c fsm.c member.c world.c)
 add_library(qfs_sim_members OBJECT commands.c handshake.c lives.c net.c play.c readers.c reads.c wishes.c)
-add_executable(sim chaos.c main.c memory.c operator.c sick.c locks/daemon.c locks/judge.c locks/kernel.c locks/programs.c locks/trouble.c)
+add_executable(sim chaos.c main.c memory.c operator.c sick.c locks/daemon.c locks/delayed.c locks/judge.c locks/kernel.c locks/programs.c locks/trouble.c)
 add_executable(sim_rules rules.c)
 add_executable(sim_scenes scenes.c scenes_change.c scenes_wishes.c scenes_writes.c)
 target_link_libraries(sim PRIVATE qfs_sim_raft qfs_sim_members qfs_fs)
@@ -80,7 +80,7 @@ qfs_slow_tests(sim/deposed_changes)
 # What each rule of the mount's locks is for: a failpoint takes it out, and a check fails.
 if(QFS_FAILPOINTS)
     foreach(point fs.locks.believe fs.locks.no_rounds store.unlock_needs_room fs.locks.unlock_once
-            replica.submit.overtaken_is_stale fs.locks.no_stop)
+            replica.submit.overtaken_is_stale fs.locks.no_stop fs.locks.no_fence fs.locks.keep_replaced)
         qfs_sim_test(without/${point} -x -k -s 90001 -n 300)
         set_property(TEST sim/without/${point} APPEND PROPERTY ENVIRONMENT QUORUMFS_FAILPOINTS=${point}=error)
     endforeach()

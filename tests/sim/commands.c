@@ -141,8 +141,10 @@ static void check_order(struct member *m, const struct store_result *result)
     }
     world.count.commands++;
     if (result->seq <= s->seq && (result->kept || result->err == QE_STALE))
-        return; /* a repetition, which the store has recognized */
-    while (s->seq + 1 < result->seq && (world.tenant || is_given_up(s->id, s->seq + 1)))
+        return;                               /* a repetition, which the store has recognized */
+    if (world.tenant && s->seq < result->seq) /* a mount gives up commands, and resumes sessions */
+        s->seq = result->seq - 1;
+    while (s->seq + 1 < result->seq && is_given_up(s->id, s->seq + 1))
         s->seq++;
     if (result->seq != s->seq + 1)
         world_fail(m, "command %" PRIu64 " of session %" PRIu64 " takes effect after %" PRIu64,

@@ -425,6 +425,14 @@ static void lapsed(void *data)
         give_up(l, k);
 }
 
+static struct replica_saved_session *resume(void *data, const uint8_t *cluster, uint32_t member)
+{
+    const struct lives *l = data;
+
+    (void)cluster, (void)member;
+    return world.tenant ? world.tenant->resume(l->m) : NULL;
+}
+
 /* ---- What must hold ------------------------------------------------------------------------------------------------------ */
 
 static void lease_is_there(const struct store_life_event *e)
@@ -666,6 +674,7 @@ void lives_open(struct member *m)
     l->r.opt.timeout_ms = 1500;
     l->r.opt.data = l;
     l->r.opt.lapsed = lapsed;
+    l->r.opt.resume = resume;
     commands_open(m);
     l->r.heartbeat_ns = 100 * MS * INT64_C(1000);
     l->r.election_ns = MEMBER_ELECTION_MS * MS * INT64_C(1000);

@@ -56,6 +56,7 @@ struct tenant {
     void (*locks)(struct member *m, const struct store_lock_event *e, size_t n);
     void (*result)(struct member *m);    /* its store is about to report one */
     void (*lapsed)(struct member *m);
+    struct replica_saved_session *(*resume)(struct member *m); /* before `start` */
     void (*installed)(struct member *m);
     void (*committed)(uint64_t index, uint64_t term, const void *data, size_t len); /* an entry */
     void (*news)(struct member *m);      /* it has applied an entry that nobody had applied */

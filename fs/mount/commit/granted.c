@@ -10,6 +10,7 @@
 #include "fs/mount/host/kernel.h"
 #include "fs/mount/inotify/replay.h"
 #include "fs/mount/wait/work.h"
+#include "store/base/failpoint.h"
 #include "store/base/log.h"
 
 /* An answer that waits for the replayer, and then for the drop of pages. */
@@ -34,6 +35,14 @@ static bool needs_size(const struct handle *holder)
            !size_is_taken(in, attr.size);
 }
 
+static int reply(fuse_req_t req, bool is_lost)
+{
+    const int result = fuse_reply_err(req, is_lost ? ESTALE : 0);
+
+    (void)FAILPOINT("fs.lock.answered");
+    return result;
+}
+
 /* The lock is good without the size, so a failure only makes a warning. EAGAIN is no failure:
  * another holder keeps changing the size, so no offset would stay right. */
 static int answer(fuse_req_t req, struct handle *h, int error)
@@ -44,7 +53,7 @@ static int answer(fuse_req_t req, struct handle *h, int error)
         log_warn("lock", "the kernel may have an old size of inode %llu, which is locked: %s",
                  (unsigned long long)h->in->ino, strerror(error));
     h->fs->locks->told_old_size = failed;
-    return fuse_reply_err(req, flock_lost(h) ? ESTALE : 0);
+    return reply(req, flock_lost(h));
 }
 
 static void finish(struct waiting *w)
@@ -98,7 +107,7 @@ int granted_answer(fuse_req_t req, struct handle *h)
     struct waiting *w;
 
     if (!lacks_size && !mirror_expects_zeros(h->in))
-        return fuse_reply_err(req, h->lock_lost ? ESTALE : 0);
+        return reply(req, h->lock_lost);
     w = malloc(sizeof *w);
     if (!w)
         return answer(req, h, ENOMEM);

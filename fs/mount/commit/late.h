@@ -20,7 +20,7 @@ bool late_keep(struct fs *fs, const struct fuse_buf *request);
 void late_serve(struct fs *fs);
 /* Ends the waits that are overdue (waiter.h). `fail` answers a request that cannot be served before its commit.
  * Returns in how many ms it wants to be called again, or -1. */
-typedef void (*late_fail_cb)(int device, uint64_t unique, int error);
+typedef bool (*late_fail_cb)(int device, uint64_t unique, int error);
 int late_tick(struct fs *fs, late_fail_cb fail);
 int late_open(struct fs *fs);   /* 0 or QE_NOMEM */
 void late_close(struct fs *fs); /* requests that wait are dropped: the connection ends */

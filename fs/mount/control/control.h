@@ -75,7 +75,7 @@ void lock_files_begin(struct fs *fs); /* before the first request: begins to mak
 void claim_look(struct fs *fs);      /* after each request: answers waiters that got a signal */
 void claim_stop(struct fs *fs);      /* the member stops: answers all waiters */
 size_t claim_waiting(struct fs *fs); /* number of requests that wait for a lock */
-void claim_close(struct fs *fs);     /* gives back all locks; before locks_close */
+void claim_close(struct fs *fs);     /* gives back the locks that no next daemon gets; before locks_close */
 
 /* ---- Transactions (txn.c) ---- */
 
@@ -86,5 +86,10 @@ size_t txn_count(struct fs *fs); /* number of unfinished transactions */
 void txn_close(struct fs *fs);   /* when nothing is pending any more */
 struct note;
 int txn_revive(struct fs *fs, struct note *n); /* after a restart. 0 or QE_NOMEM */
+
+/* ---- Restarts ---- */
+
+/* These make an open file with NOTE_RESUMES again, and set n->object if it can go on. 0 or QE_NOMEM. */
+int lock_file_revive(struct fs *fs, struct note *n);
 
 #endif

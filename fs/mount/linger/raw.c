@@ -17,12 +17,12 @@ size_t raw_request_size(void)
 }
 
 /* The kernel refuses an answer for which nobody waits, and that does no harm. */
-static void send_message(int device, uint64_t unique, int code, void *data, size_t len)
+static bool send_message(int device, uint64_t unique, int code, void *data, size_t len)
 {
     struct fuse_out_header h = {.len = (uint32_t)(sizeof h + len), .error = code, .unique = unique};
     const struct iovec parts[] = {{&h, sizeof h}, {data, len}};
 
-    (void)!writev(device, parts, 2);
+    return writev(device, parts, 2) > 0;
 }
 
 void raw_reply(int device, uint64_t unique, void *data, size_t len)
@@ -30,9 +30,9 @@ void raw_reply(int device, uint64_t unique, void *data, size_t len)
     send_message(device, unique, 0, data, len);
 }
 
-void raw_fail(int device, uint64_t unique, int error)
+bool raw_fail(int device, uint64_t unique, int error)
 {
-    send_message(device, unique, -error, NULL, 0);
+    return send_message(device, unique, -error, NULL, 0);
 }
 
 void raw_poll_lost(int device, uint64_t unique)

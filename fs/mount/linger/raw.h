@@ -9,7 +9,8 @@
 
 size_t raw_request_size(void); /* a read of the device needs so much room */
 void raw_reply(int device, uint64_t unique, void *data, size_t len);
-void raw_fail(int device, uint64_t unique, int error);        /* an errno, or 0 */
+/* `error` is an errno, or 0. False: the request does not wait for an answer on that device. */
+bool raw_fail(int device, uint64_t unique, int error);
 void raw_poll_lost(int device, uint64_t unique);              /* answers a POLL with POLLERR */
 void raw_wake_polls(int device, const struct notebook *book); /* each poll(2) asks again */
 

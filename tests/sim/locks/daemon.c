@@ -125,7 +125,7 @@ static void stop_member(struct member *m, void *arg)
     if (!m->is_reader)
         lives_stop(m);
     r->end = (struct replica_request){.cb = session_ended};
-    if (op.ino)
+    if (op.ino && !keepalive_is_saved(r))
         submit_internal(r, &r->end, &(struct store_command){.ops = &op, .n_ops = 1});
     d->stop_by = world.now + TIMEOUT_MS * MS;
     end_process(m, d);
@@ -190,21 +190,34 @@ static void timed_out(struct fs *fs)
     (void)fs;
 }
 
+/* Sometimes the mount has ended with its daemon. */
+static struct replica_saved_session *resume(struct member *m)
+{
+    const struct daemon *last = daemons[m->i];
+
+    if (last && last->kept->session.id && last->fs.member == m->id && world_chance(850))
+        return &last->kept->session;
+    programs_end_all(m);
+    return NULL;
+}
+
 static void start(struct member *m)
 {
     static const struct pending_hooks hooks = {hold, let_go, applied, timed_out};
+    const bool resumes = lives_replica(m)->keepalive.resumes;
+    const int notebook = resumes ? daemons[m->i]->notebook : notebook_create();
     struct daemon *d = daemons[m->i] = world_alloc(sizeof *d);
     struct fs *fs = &d->fs;
 
     d->m = m;
     d->options.timeout_ms = TIMEOUT_MS;
-    d->notebook = notebook_create();
+    d->notebook = notebook;
     d->kept = notebook_map(d->notebook);
     fs->notebook = notebook_map(d->notebook);
     fs->opt = &d->options;
     fs->replica = lives_replica(m);
     fs->reader = m->fsm.reader;
-    fs->stage = FS_SERVING;
+    fs->member = (uint32_t)m->id;
     kernel_mount(d);
     if (!d->kept || !fs->notebook || pending_open(fs, &hooks) || locks_open(fs))
         world_fail(m, "simulator: cannot start a daemon");
@@ -212,7 +225,16 @@ static void start(struct member *m)
     ino_init(fs->replica);
     if (!m->is_reader)
         serve_begin(fs->replica);
+    else if (resumes)
+        serve_on_demand(fs->replica, true);
+    if (resumes) {
+        locks_resume(fs);
+        delayed_deliver(m);
+    }
     programs_start(d);
+    replica_save_session(fs->replica, &fs->notebook->session);
+    fs->stage = FS_SERVING;
+    daemon_wake(m);
 }
 
 static void on_locks(struct member *m, const struct store_lock_event *events, size_t n)
@@ -244,16 +266,24 @@ static void on_installed(struct member *m)
     locks_changed(&daemons[m->i]->fs, NULL, 0, replica_session(lives_replica(m)));
 }
 
+static void on_crashed(struct member *m)
+{
+    if (daemons[m->i])
+        delayed_collect(daemons[m->i]->fs.replica, m);
+    programs_abort(m);
+}
+
 const struct tenant daemon_tenant = {
     .begin = trouble_start,
     .start = start,
     .locks = on_locks,
     .result = on_result,
     .lapsed = on_lapsed,
+    .resume = resume,
     .installed = on_installed,
     .committed = readers_note,
     .news = judge_store,
     .event = judge_event,
-    .crashed = programs_abort,
+    .crashed = on_crashed,
     .end = judge_end,
 };

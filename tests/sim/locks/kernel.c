@@ -22,6 +22,7 @@
 #include "fs/mount/inotify/replay.h"
 #include "fs/mount/wait/work.h"
 #include "fs/mount/wait/pending.h"
+#include "store/base/clock.h"
 
 /* ---- libfuse, and the wake-up of the loop ---- */
 
@@ -62,6 +63,17 @@ int eventfd_write(int fd, eventfd_t value)
 bool proc_is_dying(pid_t tid)
 {
     return program_of(tid)->is_dying;
+}
+
+bool proc_is_asked_to_end(pid_t tid)
+{
+    return proc_is_dying(tid);
+}
+
+bool proc_is_exiting(pid_t tid)
+{
+    (void)tid;
+    return false;
 }
 
 pid_t proc_tgid(pid_t tid)
@@ -111,15 +123,42 @@ void kernel_mount(struct daemon *d)
     }
 }
 
-struct handle *kernel_open(struct daemon *d, const struct program *p)
+static struct handle *handle_for(struct daemon *d, const struct program *p)
 {
     struct handle *h = world_alloc(sizeof *h);
-    struct note *n = note_new(d->fs.notebook);
 
     *h = (struct handle){.fs = &d->fs, .in = d->files[p->file], .refs = 1, .tgid = p->pid};
     DL_APPEND(h->in->handles, h);
+    return h;
+}
+
+struct handle *kernel_open(struct daemon *d, const struct program *p)
+{
+    struct handle *h = handle_for(d, p);
+    struct note *n = note_new(d->fs.notebook);
+
+    n->opened_ns = clock_boottime_ns();
     note_publish(n, noted_file_begin(h, n));
     return h;
+}
+
+/* As linger/revive.c does. */
+struct handle *kernel_revive(struct daemon *d, const struct program *p, struct note *n)
+{
+    struct handle *h = handle_for(d, p);
+
+    h->note = n;
+    n->object = (uintptr_t)h;
+    n->bits |= NOTE_SERVED;
+    return h;
+}
+
+struct inode *inode_find(struct fs *fs, uint64_t node)
+{
+    struct inode *in;
+
+    HASH_FIND(hh, fs->inodes->by_node, &node, sizeof node, in);
+    return in;
 }
 
 void handle_ref(struct handle *h)
@@ -221,7 +260,6 @@ void drops_file(struct fs *fs, fuse_ino_t node) NEVER
 void draft_lose(struct handle *h, int err) NEVER
 void handle_check(struct fs *fs, uint64_t node) NEVER
 const struct file_lock *holder_lock_of(const struct handle *h) NEVER
-struct inode *inode_find(struct fs *fs, uint64_t node) NEVER
 bool kernel_drop_file(struct fs *fs, fuse_ino_t node) NEVER
 bool locked_has_lost(const struct inode *in, pid_t session) NEVER
 void replay_size(struct fs *fs, fuse_ino_t node, int wait_ms, replay_size_cb done, void *data) NEVER

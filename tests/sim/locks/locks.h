@@ -18,7 +18,7 @@ struct daemon {
     struct member *m;
     struct inode *files[FILES];
     int notebook;
-    const struct notebook *kept; /* the notebook as the keeper sees it */
+    struct notebook *kept; /* the notebook as the keeper sees it */
     bool is_frozen;
     bool is_turning;        /* the loop is at work */
     uint64_t turn_at;       /* its next turn; 0: it sleeps until it is woken */
@@ -59,6 +59,7 @@ struct program {
     unsigned file;
     struct handle *h;        /* WHOLE, RANGE */
     struct lock_file *named; /* NAMED */
+    size_t fh;               /* the note of either */
     bool is_dying, is_closing;
     bool knows_loss;
     struct fuse_req *calls[THREADS];
@@ -74,8 +75,9 @@ extern struct program programs[MEMBERS_MAX][PROGRAMS];
 /* Programs make no new calls when the trouble is over. With this they close their files. */
 extern bool programs_end;
 
-void programs_start(struct daemon *d); /* a daemon has taken the mount over */
-void programs_abort(struct member *m); /* its daemon is gone */
+void programs_start(struct daemon *d);   /* a daemon has taken the mount over */
+void programs_end_all(struct member *m); /* its mount has ended */
+void programs_abort(struct member *m);   /* its daemon is gone */
 void programs_answer(struct fuse_req *call, int error);
 bool program_has_loss(struct program *p); /* as poll(2) would say now */
 struct program *program_of(pid_t pid);
@@ -84,6 +86,12 @@ struct program *program_of(pid_t pid);
 
 void kernel_mount(struct daemon *d); /* makes its files, and the state of .quorum */
 struct handle *kernel_open(struct daemon *d, const struct program *p);
+struct handle *kernel_revive(struct daemon *d, const struct program *p, struct note *n);
+
+/* ---- delayed.c ---- */
+
+void delayed_collect(struct replica *r, const struct member *m); /* its daemon is gone */
+void delayed_deliver(const struct member *m); /* the next one has resumed the session */
 
 /* ---- judge.c ---- */
 

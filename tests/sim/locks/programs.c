@@ -13,11 +13,13 @@
 #include <sys/file.h>
 #include <sys/param.h>
 
+#include "fs/mount/file/noted.h"
+#include "fs/mount/linger/unfinished.h"
+
 struct program programs[MEMBERS_MAX][PROGRAMS];
 bool programs_end;
 
-static const struct notebook *notebooks[MEMBERS_MAX]; /* of the last daemon, as kept */
-static size_t notes[MEMBERS_MAX][PROGRAMS];           /* the note of each program's file in it */
+static struct notebook *notebooks[MEMBERS_MAX]; /* as the keepers see them */
 
 struct program *program_of(pid_t pid)
 {
@@ -70,7 +72,7 @@ static void begin_call(struct fuse_req *call)
 }
 
 /* An unlock takes effect also if its commit has failed, or its answer is late. A range that was
- * refused has changed nothing. */
+ * refused has changed nothing. Nobody knows what a call has done that a crash has ended. */
 static void end_call(const struct fuse_req *call, int error)
 {
     struct program *p = call->p;
@@ -100,7 +102,7 @@ void programs_answer(struct fuse_req *call, int error)
         world_fail(p->m, "a call fails with \"%s\"", strerror(error));
     p->calls[p->calls[0] != call] = NULL;
     p->knows_loss = p->knows_loss || error == ESTALE;
-    if (error != ESTALE)
+    if (error != ESTALE && error != ECONNABORTED)
         end_call(call, error);
     world.count.grants += !error && call->level != NONE;
     judge_soon();
@@ -208,13 +210,18 @@ static void send_signal(struct daemon *d, struct program *p)
 
 static void open_file(struct daemon *d, struct program *p)
 {
+    struct note *n;
+
     if (p->class == STORE_LOCK_NAMED) {
         p->named =
             lock_file_new(&d->fs, p->file ? "b" : "a", O_RDWR, &(struct fuse_ctx){.pid = p->pid});
-        return;
+        n = note_new(d->fs.notebook);
+        note_publish(n, lock_file_note(p->named, n));
+    } else {
+        p->h = kernel_open(d, p);
+        n = p->h->note;
     }
-    p->h = kernel_open(d, p);
-    notes[p->m->i][p - programs[p->m->i]] = (size_t)(p->h->note - d->fs.notebook->notes);
+    p->fh = (size_t)(n - d->fs.notebook->notes);
 }
 
 /* In most histories the programs crowd at one class. */
@@ -235,11 +242,12 @@ static void serve_release(struct fs *fs, void *arg)
 {
     struct program *p = arg;
 
-    (void)fs;
     world_log(p->m, "pid %d ends", (int)p->pid);
     if (p->named) {
+        note_free(fs->notebook, p->named->note);
         lock_file_close(p->named);
     } else if (p->h) {
+        noted_release(p->h);
         flock_drop_file(p->h);
         handle_unref(p->h);
     }
@@ -267,18 +275,29 @@ static void serve_poll(struct fs *fs, void *arg)
     p->knows_loss = p->knows_loss || (p->h ? flock_lost(p->h) : claim_is_lost(p->named));
 }
 
-/* While no daemon serves, the keeper answers by the notebook. */
+/* As linger/backlog.c does. */
+static void poll_keeper(struct program *p)
+{
+    struct notebook *book = notebooks[p->m->i];
+    struct note *n = &book->notes[p->fh];
+
+    if ((n->bits & NOTE_LOCKED) && !replica_saved_session_holds(&book->session))
+        n->is_lost = true;
+    p->knows_loss = n->is_lost;
+}
+
 bool program_has_loss(struct program *p)
 {
     struct daemon *d = daemon_on(p->m);
     const struct member *before = world_member();
-    const size_t note = notes[p->m->i][p - programs[p->m->i]];
 
-    if (p->knows_loss || !d)
-        return p->knows_loss || p->class == STORE_LOCK_NAMED ||
-               notebooks[p->m->i]->notes[note].bits & NOTE_LOCKED;
+    if (p->knows_loss)
+        return true;
     world_read_clock_of(p->m);
-    daemon_serve(d, serve_poll, p);
+    if (d)
+        daemon_serve(d, serve_poll, p);
+    else
+        poll_keeper(p);
     world_read_clock_of(before);
     return p->knows_loss;
 }
@@ -333,27 +352,53 @@ static void take_turn(struct member *m, void *arg)
         work(d, p);
 }
 
-/* The next daemon makes the open files again. A lock that the notebook knows of is lost. */
+/* A program ends in the gap if its lock is lost, and sometimes without a reason. */
+static void revive_file(struct daemon *d, struct program *p)
+{
+    struct note *n = &d->fs.notebook->notes[p->fh];
+
+    if (n->is_lost || world_chance(100)) {
+        note_free(d->fs.notebook, n);
+        *p = (struct program){0};
+    } else if (p->class == STORE_LOCK_NAMED) {
+        p->named = lock_file_from_note(&d->fs, n);
+    } else {
+        p->h = kernel_revive(d, p, n);
+    }
+}
+
+static void revive_each(struct daemon *d, enum note_kind kind,
+                        int (*revive)(struct fs *fs, struct note *n))
+{
+    struct notebook *book = d->fs.notebook;
+
+    for (uint32_t i = NOTE_FIRST; i < book->n_notes; i++)
+        if (book->notes[i].kind == kind && revive(&d->fs, &book->notes[i]))
+            world_fail(d->m, "a lock cannot be made again");
+}
+
+void programs_end_all(struct member *m)
+{
+    memset(programs[m->i], 0, sizeof programs[m->i]);
+}
+
 void programs_start(struct daemon *d)
 {
     struct member *m = d->m;
 
-    for (struct program *p = programs[m->i]; p < programs[m->i] + PROGRAMS; p++) {
-        const size_t note = notes[m->i][p - programs[m->i]];
-
-        if (!p->pid)
-            continue;
-        if (p->class == STORE_LOCK_NAMED || notebooks[m->i]->notes[note].bits & NOTE_LOCKED)
-            *p = (struct program){0};
-        else
-            open_file(d, p);
-    }
+    for (struct program *p = programs[m->i]; p < programs[m->i] + PROGRAMS; p++)
+        if (p->pid)
+            revive_file(d, p);
+    revive_each(d, NOTE_LOCK, flock_revive);
+    revive_each(d, NOTE_UNLOCK, flock_revive_unlock);
     notebooks[m->i] = d->kept;
     world_after(world_exp(world.knobs.client), m, take_turn, d);
 }
 
 void programs_abort(struct member *m)
 {
+    if (notebooks[m->i])
+        unfinished_begin(notebooks[m->i]);
     for (struct program *p = programs[m->i]; p < programs[m->i] + PROGRAMS; p++)
         for (int i = 0; i < THREADS; i++)
             if (p->calls[i])
