@@ -91,5 +91,6 @@ int txn_revive(struct fs *fs, struct note *n); /* after a restart. 0 or QE_NOMEM
 
 /* These make an open file with NOTE_RESUMES again, and set n->object if it can go on. 0 or QE_NOMEM. */
 int lock_file_revive(struct fs *fs, struct note *n);
+int leases_revive_alive(struct fs *fs, struct note *n);
 
 #endif
