@@ -216,6 +216,7 @@ add_library(qfs_fs STATIC
     mount/control/claim.c
     mount/control/control.c
     mount/control/copy.c
+    mount/control/events.c
     mount/control/followers.c
     mount/control/holders.c
     mount/control/lease/leases.c
@@ -335,6 +336,7 @@ add_library(qfs_fs STATIC
     mount/stream/fair_lock.c
     mount/stream/feed.c
     mount/stream/feed_limit.c
+    mount/stream/feed_noted.c
     mount/stream/feed_read.c
     mount/supervisor.c
     mount/tree/attach.c

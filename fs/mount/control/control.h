@@ -92,5 +92,8 @@ int txn_revive(struct fs *fs, struct note *n); /* after a restart. 0 or QE_NOMEM
 /* These make an open file with NOTE_RESUMES again, and set n->object if it can go on. 0 or QE_NOMEM. */
 int lock_file_revive(struct fs *fs, struct note *n);
 int leases_revive_alive(struct fs *fs, struct note *n);
+int watch_revive(struct fs *fs, struct note *n);
+int watch_tick(struct fs *fs);    /* notes the positions of streams. Returns in how many ms it wants to be called again, or -1 */
+void watch_freeze(struct fs *fs); /* notes them for the last time */
 
 #endif

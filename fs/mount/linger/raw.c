@@ -52,6 +52,13 @@ void raw_wake_polls(int device, const struct notebook *book)
     }
 }
 
+void raw_resend(int device)
+{
+    enum { NOTIFY_RESEND = 7 }; /* older headers lack it */
+
+    send_message(device, 0, NOTIFY_RESEND, NULL, 0);
+}
+
 bool raw_may_refuse(const struct fuse_in_header *h)
 {
     return h->opcode != FUSE_FORGET && h->opcode != FUSE_BATCH_FORGET &&

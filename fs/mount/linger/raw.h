@@ -13,6 +13,8 @@ void raw_reply(int device, uint64_t unique, void *data, size_t len);
 bool raw_fail(int device, uint64_t unique, int error);
 void raw_poll_lost(int device, uint64_t unique);              /* answers a POLL with POLLERR */
 void raw_wake_polls(int device, const struct notebook *book); /* each poll(2) asks again */
+void raw_resend(
+    int device); /* the kernel queues all unanswered requests again, before all others */
 
 /* Whether a process waits for the answer, and the daemon has nothing to free for the request. */
 bool raw_may_refuse(const struct fuse_in_header *h);

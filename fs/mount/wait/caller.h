@@ -11,6 +11,7 @@ struct caller_request {
     fuse_ino_t node;
     void *file;                                                 /* the open file of a READ */
     size_t size;                                                /* of a READ */
+    uint64_t unique;                                            /* of a READ */
     double keep_s;                                              /* of a GETATTR */
     void (*then)(fuse_req_t req, fuse_ino_t node, bool wanted); /* for control/copy.c */
 };

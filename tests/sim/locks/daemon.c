@@ -156,6 +156,10 @@ static void begin_stop(struct fs *fs, void *arg)
     fs->has_left = true;
     fs->stage = FS_STOPPING;
     pending_stopping(fs);
+    if (world_chance(500)) { /* its kernel can repeat the calls that wait */
+        locks_suspend(fs);
+        return;
+    }
     claim_stop(fs);
     flock_stop(fs);
 }

@@ -31,7 +31,7 @@ int fuse_reply_err(fuse_req_t req, int error)
 {
     if (!error && req->d->is_frozen)
         world_fail(req->p->m, "a call succeeds after the notebook is frozen");
-    programs_answer(req, error);
+    programs_answer(req, req->d->is_frozen ? ECONNABORTED : error);
     return 0;
 }
 
