@@ -97,6 +97,25 @@ static void restart(struct member *m, void *arg)
         daemon_restart(daemon_on(m));
 }
 
+static void end_stall(struct member *m, void *arg)
+{
+    if (daemon_on(m) == arg)
+        locks_stalled(&daemon_on(m)->fs, false);
+}
+
+/* The mount is told that its store applies nothing. That must be safe at any moment. */
+static void report_stall(struct member *m, void *arg)
+{
+    struct daemon *d = daemon_on(m);
+
+    (void)arg;
+    if (!d)
+        return;
+    world_log(m, "trouble: its store counts as stalled");
+    locks_stalled(&d->fs, true);
+    world_after(world_between(MS, 300 * MS), m, end_stall, d);
+}
+
 static void ignore(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
 {
     (void)fs, (void)req, (void)err, (void)rev, (void)ino, (void)data;
@@ -140,6 +159,8 @@ static void trouble_turn(struct member *none, void *arg)
     if (world.healed)
         return;
     world_after(world_exp(world.knobs.trouble / 2), NULL, trouble_turn, NULL);
+    if (d && world_chance(200))
+        world_after(world_random(200 * MS), m, report_stall, NULL);
     if (kind < 3)
         fill_disks();
     else if (kind < 6)
