@@ -4,10 +4,12 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "fs/cmd/admin/holders.h"
 #include "fs/cmd/endpoint/open.h"
 #include "fs/common/mounts.h"
 #include "fs/common/progress.h"
@@ -49,8 +51,27 @@ static int check_keeper(struct client *c)
                        endpoint_name(c));
 }
 
+/* The list needs no quorum. A failure to read it must not prevent the stop. */
+static void list_own_locks(struct client *c, struct listed_holders *own)
+{
+    int64_t member = 0;
+    const char *failure =
+        endpoint_status(c, "member", &member) ? "its status cannot be read" : holders_list(c, own);
+    size_t n = 0;
+
+    buf_clear(c->why);
+    if (failure)
+        client_warn("cannot tell which locks the stop breaks: %s", failure);
+    for (size_t i = 0; !failure && i < own->n; i++)
+        if (strtoll(own->list[i].member, NULL, 10) == member &&
+            !strcmp(own->list[i].state, "holds"))
+            own->list[n++] = own->list[i];
+    own->n = n;
+}
+
 int client_stop(struct client *c)
 {
+    struct listed_holders broken = {0};
     int64_t pid = 0, namespace = 0;
     int status = endpoint_open_member(c);
 
@@ -71,5 +92,12 @@ int client_stop(struct client *c)
     if (pid < 1 || namespace == 0 || namespace != mounts_pid_namespace())
         return client_fail(c, "the member at %s runs in another container: stop it there",
                            endpoint_name(c));
-    return end_process(c, (pid_t)pid);
+    if (!c->option[CLIENT_KEEP_MOUNT])
+        list_own_locks(c, &broken);
+    status = end_process(c, (pid_t)pid);
+    if (!status && broken.n) {
+        printf("the stop has broken these locks:\n");
+        holders_print(c, &broken);
+    }
+    return status;
 }
