@@ -47,10 +47,21 @@ is_frozen() { grep -q ' rw-p .*quorumfs-notebook' "/proc/$(on "$1" daemon_pid)/m
     A flock 3 u
     A lock 3 u
     rm "$QFS_ROOT/frozen"
-    actor_end B ESHUTDOWN
-    actor_end C ESHUTDOWN
     on 2 daemon_gone 0
-    on 2 back
+    if linux_is_at_least 6.9; then
+        actor_waits B
+        actor_waits C
+        on 2 back
+        actor_end B
+        actor_end C
+        A fails EAGAIN lock 3 w
+        B flock 3 u
+        C lock 3 u
+    else
+        actor_end B ESHUTDOWN
+        actor_end C ESHUTDOWN
+        on 2 back
+    fi
     wait_until 30 nothing_is_locked
     wait_until 30 accepts_names 2
     B flock 3 x

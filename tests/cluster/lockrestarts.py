@@ -64,17 +64,19 @@ def one_round(lock: Lock, a: str, b: str, pidfile: str, flag: str) -> Counter[st
                 os.kill(daemon, signal.SIGHUP)
                 open(flag, "w").close()
             lock(fd, fcntl.LOCK_UN)
+        early = [w.done() and w.result() == 0 for w in waits]
         await_condition("the restart", lambda: not os.path.exists(flag))
         results = [w.result() for w in waits]
     for i, result in enumerate(results):
         assert result in (0, errno.ESHUTDOWN), f"a wait ends with {os.strerror(result)}"
-        if result == 0 and not is_lost(theirs[i]):
+        if result == 0:
+            assert not is_lost(theirs[i]), f"r{i} is lost"
             second = take(lock, ours[i], fcntl.LOCK_EX | fcntl.LOCK_NB)
             assert second == errno.EAGAIN, f"r{i} has two holders"
     for fd in ours + theirs:
         os.close(fd)
     await_condition("all are free", lambda: count(a, "holds") == 0)
-    return Counter("refused" if result else "granted" for result in results)
+    return Counter("granted before" if is_early else "held up" for is_early in early)
 
 
 def main() -> None:

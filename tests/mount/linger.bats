@@ -17,46 +17,33 @@ teardown() {
 }
 
 what_cannot_go_on_fails() { # SIGNAL
-    put "$T/locked" old
     actor_start A
-    actor_start B setsid
     A open 3 "$T/f" wt
     A write 3 half
     A open 4 "$T/new" wc
     A write 4 half
-    A open 5 "$T/locked" +
-    A flock 5 x
-    A open 6 "$Q/watch/$t/.events" r
+    A open 6 "$Q/status" r
     A open 7 "$T/temporary" +cx
     A unlink "$T/temporary"
     A write 7 data
     A fsync 7
-    B open 3 "$T/locked" r
-    actor_begin B flockw 3 x
-    waits "${ACTOR_PID[B]}"
-    stat -f "$MNT" >/dev/null # requests are read in their order
     away "$1"
-    A poll 5
-    same "poll of a lock, while no daemon runs" "$(said)" err
+    A poll 6
+    same "poll of a control file, while no daemon runs" "$(said)" err
     back
-    ! actor_answer B || fail "a wait for a lock has succeeded"
     A fails ESTALE write 3 more
     fails_with "Stale" x "echo rest >>$T/f"
     fails_with "Stale" x "sync $T/f"
     A fails ESTALE close 3
     A fails ESTALE pread 7 0 4
     A fails ESTALE fsync 4
-    A fails ESTALE write 5 late
     A fails ESTALE read 6 100
-    fails_with "Stale" x "echo late >>$T/locked"
     holds "$T/f" old
-    holds "$T/locked" old
     absent "$T/new"
-    B flockw 3 x
     expect_log "writes to \"/$t/f\" .* dropped: the member has restarted"
 }
 
-@test "uncommitted writes, locks and streams fail after a clean restart" { what_cannot_go_on_fails HUP; }
+@test "uncommitted writes and plain control files fail after a clean restart" { what_cannot_go_on_fails HUP; }
 @test "and after a crash" { what_cannot_go_on_fails KILL; }
 
 @test "calls wait for the next daemon, but those of process 1 and of killed callers do not" {
@@ -162,12 +149,13 @@ what_cannot_go_on_fails() { # SIGNAL
         -e inject=openat:error=ECONNABORTED:when=1 2>"$S/calls" 3>&- &
     started+=($!)
     wait_until 10 grep -q attached "$S/calls"
-    restart HUP
+    QFS_FAILPOINTS=0 QUORUMFS=$("$QFS_LIB/release.sh" 3cb3e58f) restart HUP # it ends the open `alive`
     wait_until 10 grep -qx 'quorumfs_leases_kept 1' "$Q/metrics"
     grep INJECTED "$S/calls"
     same lease "$(fact "$T/service" lease)" "$lease"
     kill "${started[0]}"
     wait "${started[@]}" || true
+    restart HUP
 }
 
 @test "a crash during a lookup does not unmount what is on that name" {
