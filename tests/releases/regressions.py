@@ -47,6 +47,8 @@ CASES = [
     "built_stays,built_is_no_change root mount owner",
     "reload_edits,built_goes_with_source root mount,token",
     "reload_fills_in conf,sub/map",
+    "preserve_local original,edited",
+    "child_uses_mount,child_gets_own_variable",
 ]
 
 # These passed in an earlier release, and must fail now.

@@ -296,4 +296,29 @@ built_goes_with_source() { # USER mount|token
     diff -r "$T/app" "$1/live/..data/"
 }
 
+preserve_local() { # original|edited
+    publish_first mount
+    mkdir -p root/live
+    [ "$1" = original ] || once root --plain --preserve --state state
+    install -m 640 -g 33 /dev/null root/live/conf
+    for text in 2 3; do
+        echo $text >"$T/app/conf"
+        once root --plain --preserve --state state
+    done
+    holds root/live/conf 3
+    [ "$(stat -c %g:%a root/live/conf)" = 33:640 ]
+}
+
+# ---- Commands that run others ----
+
+child_uses_mount() {
+    QUORUMFS_ACCESS_TOKEN=$(quorumfs token create child --publish "${T##*/}" --mount "$MNT") \
+        quorumfs lock --mount "$MNT" child -- quorumfs put "${T##*/}/k" 1
+    quorumfs wait "$T/k" --value 1 --timeout 0
+}
+
+child_gets_own_variable() {
+    QUORUMFS_ACCESS_TOKEN=own quorumfs lock --mount "$MNT" own -- printenv QUORUMFS_ACCESS_TOKEN
+}
+
 "$@"
