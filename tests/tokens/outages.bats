@@ -15,7 +15,7 @@ teardown() { touch "$S/end" && leave_token_test; }
 # start NAME ARGUMENT...: the output goes to the file NAME, and the process to pid[NAME].
 declare -gA pid
 start() {
-    "$QUORUMFS" "${@:2}" &>"$1" 3>&- </dev/null &
+    "$QUORUMFS" "${@:2}" &>"$S/$1" 3>&- </dev/null &
     pid[$1]=$! jobs+=("$!")
 }
 
@@ -80,7 +80,7 @@ exits_with() {
     start short wait "$T/k" --absent --mount "$M1" --timeout 100ms
     exits_with short 75
     start early wait "$M1/$T/k" --mount "$M1"
-    wait_until 60 grep 'waiting for the cluster' early
+    wait_until 60 grep 'waiting for the cluster' "$S/early"
     members_start 1
     wait_until 120 write_on 2 "$T/k" 1
     exits_with early 0

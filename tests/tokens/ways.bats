@@ -479,6 +479,7 @@ modes() {
 start_as_user() { # FILE ARGUMENT...
     setpriv --reuid 54321 --regid 54321 --clear-groups "$QFS_ROOT/program" "${@:2}" &>"$1" 3>&- &
     jobs+=("$!")
+    wait_until 60 eval 'readlink "/proc/${jobs[-1]}"/fd/* | grep -q events'
 }
 
 @test "a user's follow and watch learn what has changed while a directory above was closed" {

@@ -228,7 +228,7 @@ static int keep_access_change(struct page *p, const struct store_event *e, struc
     if (err)
         return err == QE_NOENT ? 0 : err;
     change = (struct access_change){{was.mode, was.uid, was.gid}, {now.mode, now.uid, now.gid}};
-    to->has_access_change = memcmp(&change.was, &change.now, sizeof change.was) != 0;
+    to->has_access_change = (was.mode & 0111) != 0111 && memcmp(&change.was, &change.now, sizeof change.was) != 0;
     return to->has_access_change ? buf_append(&p->b->text, &change, sizeof change) : 0;
 }
 

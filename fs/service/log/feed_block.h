@@ -34,7 +34,8 @@ struct feed_event {
     int32_t sub;
     enum store_event_op op;
     enum store_kind kind;
-    bool has_access_change; /* of a directory; `text` has its permissions behind the cause */
+    /* A directory that some could not search has new permissions. They follow the cause. */
+    bool has_access_change;
     uint64_t ino;
     struct feed_place now, was; /* `was`: of a rename */
     size_t cause, cause_len;    /* in `text` */
