@@ -166,7 +166,7 @@ static int open_over_restarts(struct lock *l)
             return fd;
         if (!has_warned)
             client_warn(
-                "the member has stopped: the wait for the lock \"%s\" goes on when it is back",
+                "the member has stopped or is cut off: the wait for the lock \"%s\" goes on",
                 l->name);
         client_release(l->c, mark);
         (void)poll(NULL, 0, TICK_MS);
