@@ -94,10 +94,12 @@ check_jobs() {
 @test "the scripts go on over a restart and a crash of their daemon" {
     begin_watchers
     begin_barriers "$M1"
+    begin_jobs "$M2"
     on 1 restart HUP
     on 1 restart KILL
     check_watchers
     check_barriers
+    check_jobs
 }
 
 @test "no barrier opens at a restart that ends the mount" {
