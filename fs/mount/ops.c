@@ -297,7 +297,7 @@ static void op_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *f
 static void op_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
 {
     if (fs_is_control(node))
-        control_readdir(req, node, size, off, fi, false);
+        control_readdir(req, node, size, off, fi);
     else
         gate_readdir(req, node, size, off, fi);
 }

@@ -183,9 +183,9 @@ void control_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
     PASS_ON(node, opendir, opened_reply_control(req, fi), req, node, fi);
 }
 
-void control_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi, bool plus)
+void control_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
 {
-    PASS_ON(node, readdir, fuse_reply_err(req, ENOTDIR), req, node, size, off, fi, plus);
+    PASS_ON(node, readdir, fuse_reply_err(req, ENOTDIR), req, node, size, off, fi);
 }
 
 void control_releasedir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)

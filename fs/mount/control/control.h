@@ -36,7 +36,7 @@ void control_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 void control_poll(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi, struct fuse_pollhandle *ph);
 void control_flock(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi, int op);
 void control_opendir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
-void control_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi, bool plus);
+void control_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi);
 void control_releasedir(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 void control_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode);
 void control_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name);

@@ -98,13 +98,13 @@ void listing_start(fuse_req_t req, fuse_ino_t node, fuse_ino_t parent, const str
 }
 
 /* Offset i is name i. */
-void listing_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi, bool plus)
+void listing_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
 {
     const struct listing *l = (const struct listing *)(uintptr_t)fi->fh;
     size_t n = l->list.len / sizeof(struct listing_name), used = 0;
     char *page = malloc(size);
 
-    (void)node, (void)plus; /* without attributes: with them the kernel would count lookups */
+    (void)node;
     if (!page) {
         fuse_reply_err(req, ENOMEM);
         return;

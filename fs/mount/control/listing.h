@@ -47,7 +47,7 @@ void listing_start(fuse_req_t req, fuse_ino_t node, fuse_ino_t parent, const str
 void listing_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data);
 
 /* For struct control_view. */
-void listing_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi, bool plus);
+void listing_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi);
 /* Also for struct control_view: OPENDIR of a directory that is listed as empty. */
 void listing_open_empty(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 

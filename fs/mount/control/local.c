@@ -216,21 +216,15 @@ static int page_load(struct fs *fs, struct local_dir *d, uint64_t i)
     return err;
 }
 
-static size_t add_name(fuse_req_t req, char *to, size_t room, const char *name, uint64_t ino, off_t next, bool plus)
+static size_t add_name(fuse_req_t req, char *to, size_t room, const char *name, uint64_t ino, off_t next)
 {
     static const mode_t types[] = {[STORE_FILE] = S_IFREG, [STORE_DIR] = S_IFDIR, [STORE_SYMLINK] = S_IFLNK, [3] = 0};
-    struct fuse_entry_param e = {.attr = {.st_ino = local_node(ino), .st_mode = types[ino & 3]}};
-    struct fuse_entry_param full;
+    const struct stat st = {.st_ino = local_node(ino), .st_mode = types[ino & 3]};
 
-    if (!plus)
-        return fuse_add_direntry(req, to, room, name, &e.attr, next);
-    /* A name that has been removed since the directory's revision is listed without attributes. */
-    if (strcmp(name, ".") && strcmp(name, "..") && !local_stat(fs_of(req), ino, &full))
-        e = full;
-    return fuse_add_direntry_plus(req, to, room, name, &e, next);
+    return fuse_add_direntry(req, to, room, name, &st, next);
 }
 
-static void local_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi, bool plus)
+static void local_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
 {
     struct local_dir *d = (struct local_dir *)(uintptr_t)fi->fh;
     char *page = malloc(size);
@@ -249,7 +243,7 @@ static void local_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t of
             ino = d->names[i - d->first].ino;
             name = (const char *)d->text.data + d->names[i - d->first].off;
         }
-        n = add_name(req, page + used, size - used, name, ino, off + 1, plus);
+        n = add_name(req, page + used, size - used, name, ino, off + 1);
         if (n > size - used)
             break;
         used += n;

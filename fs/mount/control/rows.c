@@ -137,25 +137,20 @@ static void rows_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t
 
 /* ---- Directories ---- */
 
-static size_t add_entry(fuse_req_t req, char *to, size_t room, const char *name, fuse_ino_t node, off_t next, bool plus)
+static size_t add_entry(fuse_req_t req, char *to, size_t room, const char *name, fuse_ino_t node, off_t next)
 {
-    struct fuse_entry_param e;
+    struct stat st = {.st_ino = node};
     struct control_ref ref;
 
-    if (fs_view_of(node) != FS_VIEW_CONTROL) { /* the kernel will ask that view for attributes */
-        memset(&e, 0, sizeof e);
-        e.attr.st_ino = node;
-        e.attr.st_mode = control__row_of_view(fs_view_of(node))->mode;
-    } else if (!plus || rows_stat(req, node, &e)) {
-        memset(&e, 0, sizeof e);
-        e.attr.st_ino = node;
-        e.attr.st_mode = control__ref(node, &ref) ? ref.mode : 0;
-    }
-    return plus ? fuse_add_direntry_plus(req, to, room, name, &e, next) : fuse_add_direntry(req, to, room, name, &e.attr, next);
+    if (fs_view_of(node) != FS_VIEW_CONTROL)
+        st.st_mode = control__row_of_view(fs_view_of(node))->mode;
+    else if (control__ref(node, &ref))
+        st.st_mode = ref.mode;
+    return fuse_add_direntry(req, to, room, name, &st, next);
 }
 
 /* Of the offsets, 0 is ".", 1 is "..", and i + 2 is entry i. */
-static void rows_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi, bool plus)
+static void rows_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
 {
     char *page = malloc(size);
     size_t used = 0;
@@ -172,14 +167,7 @@ static void rows_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t off
 
         if (!entry)
             break;
-        /* "." and ".." get no node number. With one, the kernel would count a lookup. */
-        if (off < 2 && plus) {
-            struct fuse_entry_param e = {.attr = {.st_ino = node, .st_mode = S_IFDIR}};
-
-            n = fuse_add_direntry_plus(req, page + used, size - used, name, &e, off + 1);
-        } else {
-            n = add_entry(req, page + used, size - used, name, entry, off + 1, plus);
-        }
+        n = add_entry(req, page + used, size - used, name, entry, off + 1);
         if (n > size - used)
             break;
         used += n;

@@ -121,9 +121,9 @@ static void not_a_directory(fuse_req_t req, fuse_ino_t node, struct fuse_file_in
     fuse_reply_err(req, ENOTDIR);
 }
 
-static void no_names(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi, bool plus)
+static void no_names(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
 {
-    (void)node, (void)size, (void)off, (void)fi, (void)plus;
+    (void)node, (void)size, (void)off, (void)fi;
     fuse_reply_err(req, ENOTDIR);
 }
 

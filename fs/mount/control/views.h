@@ -27,7 +27,7 @@ struct control_view {
     void (*getattr)(fuse_req_t req, fuse_ino_t node);
     void (*open)(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
     void (*opendir)(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
-    void (*readdir)(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi, bool plus);
+    void (*readdir)(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi);
 
     /* Optional: nothing happens. */
     void (*forget)(struct fs *fs, fuse_ino_t node, uint64_t nlookup);
