@@ -34,26 +34,15 @@ if(NOT LOWDOWN)
     message(FATAL_ERROR "quorumfs needs the program lowdown and there is none: apt-get install lowdown")
 endif()
 
-# The files that have the program's tables, behind the headers whose macros these use.
-set(tables
-    fs/cmd/rows.h fs/common/settings/opts.h
-    fs/cmd/rows_machine.c fs/cmd/rows_cluster.c fs/cmd/rows_files.c
-    fs/common/settings/opts.c fs/cmd/help.c store/state/setting.c
-    fs/common/report/series.c fs/mount/control/metrics.c fs/etcd/admin/metrics.c fs/etcd/wire/route.c
-)
-list(TRANSFORM tables PREPEND ${PROJECT_SOURCE_DIR}/)
 set(here ${CMAKE_CURRENT_SOURCE_DIR})
-add_custom_command(OUTPUT tables.txt
-    COMMAND ${here}/tables.sh tables.txt "${CMAKE_C_COMPILER} ${CMAKE_C_COMPILER_ARG1}" ${tables}
-    DEPENDS ${tables} tables.sh tables.awk VERBATIM)
 
 # A link names the page that it leads to, so each page depends on the titles of all.
 list(TRANSFORM pages REPLACE ":.*" "" OUTPUT_VARIABLE sources)
 list(TRANSFORM pages REPLACE ".*:" "" OUTPUT_VARIABLE outputs)
 foreach(source page IN ZIP_LISTS sources outputs)
     add_custom_command(OUTPUT ${page}
-        COMMAND ${here}/man.sh ${LOWDOWN} ${PROJECT_VERSION} ${here}/${source} tables.txt ${page}
-        DEPENDS ${sources} ${CMAKE_CURRENT_BINARY_DIR}/tables.txt man.sh expand.awk layout.awk VERBATIM)
+        COMMAND ${here}/man.sh ${LOWDOWN} ${PROJECT_VERSION} ${here}/${source} ${page}
+        DEPENDS ${sources} man.sh layout.awk VERBATIM)
     string(REGEX MATCH "[0-9]$" section ${page})
     install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${page} DESTINATION ${CMAKE_INSTALL_MANDIR}/man${section})
 endforeach()

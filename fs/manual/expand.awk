@@ -1,17 +1,29 @@
-# awk -f expand.awk TABLES PAGE...: prints the pages. A line that ends with
-# "<!-- generated: NAME... -->" is replaced by these passages of TABLES, which tables.sh has written.
+# awk -f expand.awk TABLES PAGE: prints the page with new tables. TABLES is the output of tables.awk.
+# Its passages replace what stands between "<!-- generated: NAME... -->" and "<!-- end -->".
+
+function fail(reason) {
+    print FILENAME ": " reason >"/dev/stderr"
+    exit 1
+}
 
 NR == FNR { passage[$1] = passage[$1] substr($0, length($1) + 2) "\n"; next }
 
-sub(/.*<!-- generated: /, "") {
-    for (i = 1; i < NF; i++) {
+/^<!-- generated: .* -->$/ {
+    if (is_generated) exit
+    is_generated = 1
+    print $0 "\n"
+    for (i = 3; i < NF; i++) {
         if (!($i in passage)) {
-            print FILENAME ": the program's tables have no \"" $i "\"" >"/dev/stderr"
-            exit 1
+            is_generated = 0
+            fail("the program's tables have no \"" $i "\"")
         }
+        sub(/^\n/, "", passage[$i])
         print passage[$i]
     }
-    next
 }
 
-{ print }
+$0 == "<!-- end -->" { is_generated = 0 }
+
+!is_generated { print }
+
+END { if (is_generated) fail("a generated passage lacks its line <!-- end -->") }

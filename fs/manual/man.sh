@@ -1,13 +1,12 @@
 #!/bin/bash
-# man.sh LOWDOWN VERSION SOURCE TABLES PAGE: makes a man page of a Markdown file of this folder.
-# TABLES is the output of tables.sh.
+# man.sh LOWDOWN VERSION SOURCE PAGE: makes a man page of a Markdown file of this folder.
 #
 # The first line of SOURCE is "# NAME(SECTION): SUMMARY". A link to another page names that page:
 # "[a lease](tree.md#leases)" becomes "a lease (see quorumfs(5))", and
 # "see [Limits](tree.md#limits)" becomes "see Limits in quorumfs(5)".
 set -euo pipefail
 export LC_ALL=C
-lowdown=$1 version=$2 source=$3 tables=$4 page=$5
+lowdown=$1 version=$2 source=$3 page=$4
 here=$(dirname "$0")
 title='^# ([a-z-]+)\(([1-8])\): (.+)$'
 
@@ -43,8 +42,7 @@ date=$(date -u +%F -d "$(sed -n '/^ -- /{s/.*>  //p;q}' "$here/../package/change
 $name \\- $summary
 END
     # A link becomes bold text here, since lowdown 2 writes macros for it, which a table cannot hold.
-    awk -f "$here/expand.awk" "$tables" "$source" |
-        sed -E -e 1d -e "$links" -e '/^## /s/.*/\U&/' |
+    sed -E -e 1d -e '/^<!-- .* -->$/d' -e "$links" -e '/^## /s/.*/\U&/' "$source" |
         sed -zE 's/\[([^][]+)\]\([^)]+\)/__\1__/g' |
         "$lowdown" -tman --out-no-smarty --nroff-nolinks --parse-no-metadata --parse-no-autolink \
             --parse-no-super --parse-no-intraemph --parse-no-deflists -Mshiftheadinglevelby=-1 |

@@ -1,14 +1,33 @@
 #!/bin/bash
-# tables.sh OUTPUT COMPILER FILE...: writes the tables of these C files as Markdown, for expand.awk.
+# tables.sh [--check]: renews the usage, options, settings and metrics in the pages of the manual.
+# With --check it changes nothing, and fails if a page is out of date.
 #
-# It reads the source instead of asking the program, because a cross build cannot run that. The
-# preprocessor removes the comments and expands the macros. It sees no headers but the given ones,
-# so it needs no flags. lint/man compares the result with the program's help.
+# It reads the source, so it needs no build. The preprocessor removes the comments and expands the
+# macros. It sees no headers but those below, so it needs no flags. lint/man compares the result with
+# the program's help.
 set -euo pipefail
 export LC_ALL=C
-output=$1
-read -ra compiler <<<"$2"
+[[ $# = 0 || $* = --check ]] || { echo "usage: $0 [--check]" >&2 && exit 2; }
+cd "$(dirname "$0")/../.."
 
-sed '/^#include/d' "${@:3}" | "${compiler[@]}" -E -P -w -x c - |
-    awk -f "$(dirname "$0")/tables.awk" >"$output.new"
-mv "$output.new" "$output"
+sources=(
+    fs/cmd/rows.h fs/common/settings/opts.h
+    fs/cmd/rows_machine.c fs/cmd/rows_cluster.c fs/cmd/rows_files.c
+    fs/common/settings/opts.c fs/cmd/help.c store/state/setting.c
+    fs/common/report/series.c fs/mount/control/metrics.c fs/etcd/admin/metrics.c fs/etcd/wire/route.c
+)
+tables=$(sed '/^#include/d' "${sources[@]}" | cc -E -P -w -x c - | awk -f fs/manual/tables.awk)
+
+status=0
+for page in fs/manual/*.md; do
+    renewed=$(awk -f fs/manual/expand.awk - "$page" <<<"$tables")
+    if [ "$renewed" = "$(<"$page")" ]; then
+        continue
+    elif [ $# = 0 ]; then
+        printf '%s\n' "$renewed" >"$page"
+    else
+        echo "the tables in $page are out of date: run fs/manual/tables.sh" >&2
+        status=1
+    fi
+done
+exit $status

@@ -22,12 +22,12 @@ for page in "$pages"/*.[1-8]; do
     ! grep -E '```|\]\(|\*\*|T[{}]' <<<"$text" || complain "$page shows markup"
 done
 
-expanded() { awk -f fs/manual/expand.awk "$pages/tables.txt" "$@"; }
+fs/manual/tables.sh --check || bad=1
 
 # No word is lost on the way from Markdown to the screen.
 words_of() { tr -cs '[:alnum:]' '\n' | tr '[:upper:]' '[:lower:]' | sort -u; }
 while IFS=: read -r source page; do
-    lost=$(comm -23 <(expanded "fs/manual/$source" | sed -E '/^ *`{3}/d; s/\]\([^)]*\)//g' | words_of) \
+    lost=$(comm -23 <(sed -E '/^ *`{3}|^<!-- /d; s/\]\([^)]*\)//g' "fs/manual/$source" | words_of) \
         <(groff -Kutf8 -Tascii -t -man -P-cbou "$pages/$page" | words_of))
     [ -z "$lost" ] || complain "$page lacks these words of $source: $lost"
 done < <(grep -oE '[a-z-]+\.md:[a-z-]+\.[1-8]' fs/manual/CMakeLists.txt)
@@ -35,7 +35,7 @@ done < <(grep -oE '[a-z-]+\.md:[a-z-]+\.[1-8]' fs/manual/CMakeLists.txt)
 # has FILE PREFIX WORD...: each word stands in the manual's file, after the prefix.
 has() {
     local word text
-    text=$(expanded "fs/manual/$1")
+    text=$(<"fs/manual/$1")
     (($# > 7)) || complain "found only these words to look for in $1: ${*:3}"
     for word in "${@:3}"; do
         grep -qE "$2${word//./\\.}([^[:alnum:]-]|\$)" <<<"$text" ||
@@ -59,7 +59,7 @@ entries_of_help() {
         END { print "" }' | grep -vE '^  --(mount |token-file |NAME |via .*QUORUMFS_VIA)'
 }
 without_markup() { tr -d ' `|\\;.'; }
-reference=$(expanded fs/manual/{command*,settings}.md | without_markup | tr -d '\n')
+reference=$(cat fs/manual/{command*,settings}.md | without_markup | tr -d '\n')
 mapfile -t topics < <("$quorumfs" help | sed -nE 's/^  ([a-z-]+( [a-z-]+)?) +[A-Z].*/\1/p')
 ((${#topics[@]} > 30)) || complain "found only these commands: ${topics[*]}"
 for topic in "${topics[@]}" settings; do
@@ -80,6 +80,12 @@ for heading in Install Containers Kubernetes 'Move a member' 'Replace a member' 
     'Recover from a lost majority'; do
     grep -qx "### $heading" fs/manual/guide.md || complain "guide.md has no section $heading"
 done
+
+# The page of architecture stays short, and the files that it names exist.
+(($(wc -w <.github/ARCHITECTURE.md) <= 1500)) || complain "ARCHITECTURE.md has more than 1,500 words"
+while read -r path; do
+    [ -e "$path" ] || complain "ARCHITECTURE.md names $path, which does not exist"
+done < <(grep -oP '`\K(fs|replica|store)/[\w/.]*' .github/ARCHITECTURE.md)
 
 # anchors FILE: the names by which a hosting site knows its headings.
 # shellcheck disable=SC2016
