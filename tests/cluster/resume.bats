@@ -44,6 +44,16 @@ keeps_its_locks() { # keeps_its_locks MACHINE
 @test "a member keeps its locks over a crash and a restart, while others wait" { keeps_its_locks 2; }
 @test "so does a reader" { keeps_its_locks r1; }
 
+# bats test_tags=slow
+@test "so does a member whose leader and peer run 0.7.0" {
+    local id old
+    old=$("$QFS_LIB/release.sh" 3cb3e58f)
+    for id in 1 3; do QFS_FAILPOINTS=0 QUORUMFS=$old on $id restart HUP; done
+    hand_over 1
+    keeps_its_locks 2
+    for id in 1 3; do on $id restart HUP; done
+}
+
 job_on() { # job_on MEMBER: it notes its beginning, and takes a moment to end
     "$QUORUMFS" lock "$QFS_ROOT/m$1/.quorum/locks/$T" --grace 30s -- bash -c \
         'trap "kill \$!; sleep 0.2; echo end $1 >>$0; exit" TERM; echo begin $1 >>$0; sleep 1000 & wait' \

@@ -10,6 +10,9 @@ bats --print-output-on-failure --timing --filter "^($child|$splice)\$" version.b
 awake='^a caller that is never seen asleep '
 [ "$(bats --count --filter "$awake" barrier.bats)" = 1 ]
 bats --print-output-on-failure --timing --filter "$awake" barrier.bats
+held='^(each kind of lock keeps|a crash at each step of a close)'
+[ "$(bats --count --filter "$held" resume.bats)" = 2 ]
+bats --print-output-on-failure --timing --filter "$held" resume.bats
 ../lib/tier.sh untagged kernel.bats
 ../lib/tier.sh untagged bystander.bats
 [ -z "${QFS_LONG:-}" ] || ../lib/tier.sh long bystander.bats

@@ -80,7 +80,7 @@ qfs_slow_tests(sim/deposed_changes)
 # What each rule of the mount's locks is for: a failpoint takes it out, and a check fails.
 if(QFS_FAILPOINTS)
     foreach(point fs.locks.believe fs.locks.no_rounds store.unlock_needs_room fs.locks.unlock_once
-            replica.submit.overtaken_is_stale fs.locks.no_stop fs.locks.no_fence fs.locks.keep_replaced)
+            replica.submit.overtaken_is_stale fs.locks.no_stop fs.locks.no_fence)
         qfs_sim_test(without/${point} -x -k -s 90001 -n 300)
         set_property(TEST sim/without/${point} APPEND PROPERTY ENVIRONMENT QUORUMFS_FAILPOINTS=${point}=error)
     endforeach()

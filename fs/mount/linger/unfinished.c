@@ -2,8 +2,6 @@
 
 #include <stdlib.h>
 
-#include "store/base/failpoint.h"
-
 /* Never 0, and the same if the kernel sends the request again. */
 static uint32_t tag_of(uint64_t unique)
 {
@@ -93,8 +91,7 @@ void unfinished_begin(struct notebook *book)
     if (book->received.header.opcode == FUSE_RELEASE)
         unfinished_release(book, book->received.header.unique, book->received.fh);
     book->received.header.opcode = 0;
-    if (!FAILPOINT("fs.locks.keep_replaced"))
-        lose_replaced_ranges(book);
+    lose_replaced_ranges(book);
 }
 
 void unfinished_answer(struct notebook *book)

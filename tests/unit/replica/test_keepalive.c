@@ -365,6 +365,79 @@ static void a_member_that_stops_fails_waiting_and_later_renewals(void **state)
     assert_int_equal(result, QE_SHUTDOWN);
 }
 
+static struct replica_saved_session *find_saved(void *data, const uint8_t *cluster, uint32_t id)
+{
+    (void)cluster, (void)id;
+    return data;
+}
+
+static void start_again(struct replica_saved_session *saved)
+{
+    replica_save_session(&member, saved);
+    pass(0);
+    keepalive_fini(&member);
+    memset(&member.keepalive, 0, sizeof member.keepalive);
+    pthread_mutex_init(&member.keepalive.lock, NULL);
+    member.opt.resume = find_saved;
+    member.opt.data = saved;
+    last_question = 0;
+    assert_int_equal(keepalive_open(&member), 0);
+}
+
+static void
+a_resumed_session_keeps_its_deadline_and_is_renewed_once_the_store_has_answered(void **state)
+{
+    struct replica_saved_session saved = {0};
+
+    (void)state;
+    start_again(&saved);
+    assert_int_equal(pass(TTL_NS / 2), 0);
+    keepalive_session(&member, SESSION, now_ns);
+    assert_int_equal(pass(0), 1);
+    assert_true(replica_saved_session_holds(&saved));
+    assert_holds_for(TTL_NS / 2 - SECOND);
+    assert_false(replica_saved_session_holds(&saved));
+}
+
+static void a_new_session_does_not_vouch_for_the_locks_of_the_saved_one(void **state)
+{
+    struct replica_saved_session saved = {0};
+
+    (void)state;
+    start_again(&saved);
+    keepalive_session(&member, SESSION + 1, now_ns);
+    confirm(pass(0), 0);
+    assert_int_equal(n_losses, 1);
+    assert_true(replica_session_holds(&member));
+    assert_int_equal(saved.id, SESSION + 1);
+    assert_false(replica_saved_session_holds(&saved));
+}
+
+static void note_stall(void *data, bool is_stalled)
+{
+    *(bool *)data = is_stalled;
+}
+
+static void only_a_store_that_is_behind_and_applies_nothing_is_stalled(void **state)
+{
+    static const struct {
+        uint64_t own, leader;
+        bool is_stalled;
+    } rows[] = {{1, 1, false}, {1, 1, false}, {1, 1, false}, {1, 9, false}, {1, 9, false},
+                {2, 9, false}, {2, 9, false}, {2, 9, true},  {3, 9, false}};
+    bool is_stalled = false;
+
+    (void)state;
+    member.opt.stalled = note_stall;
+    member.opt.data = &is_stalled;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        member.applier.applied = rows[i].own;
+        confirm(pass(TTL_NS / 2), rows[i].leader);
+        assert_int_equal(is_stalled, rows[i].is_stalled);
+        assert_true(replica_session_holds(&member));
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(int argc, char **argv)
@@ -379,6 +452,9 @@ int main(int argc, char **argv)
         TEST(a_keepalive_that_is_refused_or_cannot_be_sent_is_repeated_soon),
         TEST(a_raised_session_ttl_counts_only_when_the_leader_has_confirmed_it),
         TEST(a_member_never_ends_its_own_locks),
+        TEST(a_resumed_session_keeps_its_deadline_and_is_renewed_once_the_store_has_answered),
+        TEST(a_new_session_does_not_vouch_for_the_locks_of_the_saved_one),
+        TEST(only_a_store_that_is_behind_and_applies_nothing_is_stalled),
         TEST(a_lost_session_needs_the_state_of_the_first_answer_after_the_last_gap),
         TEST(a_kept_lease_is_renewed_again_if_no_answer_comes),
         TEST(more_leases_than_one_question_holds_are_renewed_at_once),
