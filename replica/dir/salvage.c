@@ -204,6 +204,8 @@ static int read_segments(struct reading *r, const char *copy, const struct segme
         if (!err && scan.tail == SEGMENT_DAMAGED)
             err = refuse(r->why, "the log of \"%s\" is damaged behind index %" PRIu64 ": \"%s\": %s; its database has applied %" PRIu64, r->raft,
                          r->next - 1, files[i].name, scan.detail, r->pos.applied);
+        if (err == QE_CORRUPT && scan.is_at_end && files[i].kind == SEGMENT_OPEN && (i + 1 == n || files[i + 1].kind != SEGMENT_OPEN))
+            buf_printf(r->why, "; to lose only the last writes, run truncate -s %" PRIu64 " raft/%s in a whole copy instead", scan.used_bytes, files[i].name);
         if (scan.tail == SEGMENT_TORN)
             torn = files[i].name;
     }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -203,7 +204,7 @@ static void log_that_was_cut_goes_on_from_its_marker(void **state)
 /* The last write of an open segment did not reach the disk whole: it was never acknowledged. */
 static void torn_last_entry_is_left_out(void **state)
 {
-    struct segment_scan s;
+    struct segment_scan s, damaged;
     struct segment_file f = {.kind = SEGMENT_OPEN};
     int n = 5;
     char path[400];
@@ -215,8 +216,12 @@ static void torn_last_entry_is_left_out(void **state)
     last_segment(0, path);
     snprintf(f.name, sizeof f.name, "%s", strrchr(path, '/') + 1);
     assert_int_equal(segment_scan(raft, &f, NULL, &s), 0);
-    flip_byte(path, (long)s.used_bytes - 40);
     shell("rm dir/state-1.db* && cp keep/* dir/");
+    flip_byte(path, (long)s.used_bytes - 8); /* that is damage */
+    refused("truncate -s");
+    assert_int_equal(segment_scan(raft, &f, NULL, &damaged), 0);
+    assert_int_equal(truncate(path, (off_t)MAX(damaged.used_bytes, (s.used_bytes - 1) / 512 * 512)), 0); /* its last sector is not written */
+    assert_int_equal(truncate(path, SEGMENT_ALLOCATED_BYTES), 0);
     restored();
     has("b", n - 1);
 }
