@@ -40,4 +40,11 @@ fi
 version=$(dpkg-deb -f "$deb" Version)
 [ "$("$root/usr/bin/quorumfs" --version)" = "quorumfs $version" ] || die "the program is not of version $version"
 zcat "$root/usr/share/doc/quorumfs/changelog.gz" | head -1 | grep -qF "quorumfs ($version)" || die "fs/package/changelog does not begin with version $version"
+if [[ $(readelf -SW "$build/fs/quorumfs") == *.debug_line* ]]; then # as in a release
+    "$(dirname "$0")/../../fs/package/debug_symbols.sh" "$build/fs/quorumfs" "$tmp/debug"
+    id=$(LC_ALL=C readelf -n "$root/usr/bin/quorumfs" | sed -n 's/.*Build ID: //p')
+    symbols=$tmp/debug/.build-id/${id:0:2}/${id:2}.debug
+    place=$(nm "$symbols" | awk '$3 == "main" { print $1 }' | addr2line -e "$symbols")
+    [[ $place == */main.c:[1-9]* ]] || die "the debug symbols do not fit the packed program: main is at $place"
+fi
 lintian --allow-root --fail-on error "$deb" || die "lintian found errors"
