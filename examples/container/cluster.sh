@@ -136,8 +136,8 @@ survey() { # survey SECONDS: waits so long for containers that do not run
 # A member that missed a restore still has the cluster from before it.
 need_one_cluster() {
     (($(printf %s "$clusters" | cut -d ' ' -f 1 | sort -u | wc -l) > 1)) || return 0
-    die "the members have different clusters. Delete the volumes of the one that you do not want," \
-        "or restore a backup."$'\n'"$clusters"
+    die "the members have different clusters. Copy the volumes of the one that you do not want," \
+        "and then delete them, or restore a backup."$'\n'"$clusters"
 }
 
 # The admin pod is a member too. Who may use only the namespace of the voters can go on without it.
