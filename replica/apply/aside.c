@@ -33,6 +33,8 @@ int aside_save_current(struct replica *r, const char *new_dir, const char *new_n
         err = store_has_diverged(r->dir.path, new_dir, new_name, &has_diverged);
     if (!err && has_diverged)
         err = save(r, r->dir.path, why);
+    if (has_diverged)
+        r->install.was_set_aside = true;
     if (!err)
         atomic_store(&r->applier.has_diverged, false);
     return err;

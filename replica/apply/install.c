@@ -246,7 +246,10 @@ static int switch_store(struct replica *r, struct buf *why)
         r->opt.locks(r->opt.data, NULL, 0, r->hooks->session(r));
     if (r->opt.leases_gone)
         r->opt.leases_gone(r->opt.data, NULL, 0);
-    err = in->hides_changes ? QE_STALE : tell_difference(r, before.rev);
+    if (in->was_set_aside && r->opt.diverged)
+        r->opt.diverged(r->opt.data);
+    err = in->hides_changes || in->was_set_aside ? QE_STALE : tell_difference(r, before.rev);
+    in->was_set_aside = false;
     if (err == QE_STALE && r->opt.installed)
         r->opt.installed(r->opt.data, in->fetch.what.rev);
     else if (err && err != QE_STALE)

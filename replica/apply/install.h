@@ -45,6 +45,7 @@ struct install {
     _Atomic bool is_needed; /* the log alone cannot bring this member up, also between two tries */
     _Atomic int failure;    /* why the last try has failed, while is_needed; or 0 */
     int64_t wants_bytes;    /* of the last copy, if that did not fit on our disk; else 0 */
+    bool was_set_aside;      /* store thread: the old database had another history */
     bool is_forced, hides_changes; /* SWITCHING: also if ours is as far; what has changed is not known */
     uv_work_t work;         /* VERIFYING */
     int err;                /* of verifying */

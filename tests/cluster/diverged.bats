@@ -12,6 +12,7 @@ setup() {
 }
 
 teardown() {
+    [ -z "${started[*]}" ] || kill "${started[@]}"
     [ -n "${BATS_TEST_COMPLETED:-}" ] || members_report
     cluster_file_end
 }
@@ -91,6 +92,21 @@ write_is_restored() {
     wait_until 30 is_reported
     write_on 2 later yes
     write_is_restored
+}
+
+@test "watchers are told when a history is set aside" {
+    needs_failpoints
+    MARKER_BYTES=2000 fork_history 100
+    touch "$QFS_ROOT/hold"
+    QUORUMFS_FAILPOINTS="replica.install.verify=hold:$QFS_ROOT/hold" QUORUMFS_TIMEOUT=2s \
+        QUORUMFS_READS=local members_start 2
+    watch "$QFS_ROOT/events" -m "$M2"
+    exec 8<"$M2/.quorum/watch/.events"
+    rm "$QFS_ROOT/hold"
+    wait_until 30 grep ' lasting$' "$QFS_ROOT/events" # its revision is below that of the lost write
+    wait_until 30 grep 'ATTRIB,ISDIR' "$QFS_ROOT/events"
+    fails_with 'Input/output error' within 30 cat <&8
+    exec 8<&-
 }
 
 @test "another history is set aside when its member replaces itself" {

@@ -49,6 +49,9 @@ void replay_timed_out(struct fs *fs);
 /* Another member's database has taken the place of ours. What has changed up to `rev` can only be
  * found by looking at all that the kernel knows. */
 void replay_installed(struct fs *fs, int64_t rev);
+/* Before that, if the old database had another history. Then any file may have changed, whatever
+ * its revision says. */
+void replay_diverged(struct fs *fs);
 
 /* ---- Control files (FUSE loop) ---- */
 

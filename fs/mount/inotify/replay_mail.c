@@ -238,6 +238,15 @@ static void take_stock(struct replay *r, int64_t rev)
     r->n_own = 0;
 }
 
+void replay_diverged(struct fs *fs)
+{
+    struct replay *r = fs->replay;
+
+    pthread_mutex_lock(&r->lock);
+    r->has_diverged = r->accepting;
+    pthread_mutex_unlock(&r->lock);
+}
+
 void replay_installed(struct fs *fs, int64_t rev)
 {
     struct replay *r = fs->replay;
@@ -351,13 +360,16 @@ static void reread_until(struct replay *r, int64_t rev)
     r->n_own -= gone;
 }
 
-bool replay__mail_stock(struct replay *r, int64_t *from)
+bool replay__mail_stock(struct replay *r, int64_t *from, bool *has_diverged)
 {
     bool due;
 
     pthread_mutex_lock(&r->lock);
     due = r->stock_due;
     *from = r->stock_from;
+    *has_diverged = r->has_diverged;
+    if (due)
+        r->has_diverged = false;
     r->stock_due = false;
     pthread_mutex_unlock(&r->lock);
     return due;

@@ -191,6 +191,7 @@ struct replay {
     int64_t mailed;              /* last revision in the mail, or read from history */
     int64_t seen;                /* up to here the hook need not put changes into the mail */
     int64_t changed;             /* last revision that the hook was called with */
+    bool has_diverged;           /* the next stock cannot go by revisions */
     bool stock_due;              /* no history after `stock_from`: replay_stock.c has to look */
     int64_t stock_from;
     struct replay_own *own;      /* while behind; ascending */
@@ -234,7 +235,7 @@ struct replay_mail *replay__mail_take(struct replay *r);
 /* The same from history, while `behind`: as many as are good at once. */
 struct replay_mail *replay__mail_reread(struct replay *r);
 /* Whether replay_stock.c has to begin, and which revision was told last. */
-bool replay__mail_stock(struct replay *r, int64_t *from);
+bool replay__mail_stock(struct replay *r, int64_t *from, bool *has_diverged);
 /* Decides about open changes that nobody has answered for long. Returns in how many ms this wants
  * to be called again, or -1. */
 int replay__mail_expire(struct replay *r, int64_t now_ns);

@@ -17,6 +17,7 @@ enum { PART_NODES = 32, PART_NAMES = 256, QUEUE_ENOUGH = 1000 };
 
 struct replay_stock {
     int64_t from;
+    bool has_diverged; /* `from` was of another history, so everything counts as changed */
     uint64_t *nodes; /* that the kernel knew at the beginning */
     size_t n, at;    /* the next one is nodes[at] */
     char after[STORE_NAME_MAX]; /* of a directory that is looked at in parts: the last name */
@@ -57,13 +58,18 @@ static void tell(struct replay *r, enum replay_kind kind, const struct store_att
                 name, len, "", 0);
 }
 
+static bool has_changed(const struct replay_stock *s, const struct store_attr *a)
+{
+    return s->has_diverged || a->mod_rev > s->from;
+}
+
 /* Tells of a name if it is new, or of its file if that has changed. A file that the kernel knows is
  * one of `nodes`, and told with those. */
 static void look_at_entry(struct replay *r, const struct replay_stock *s, const struct entry *e, const char *name)
 {
     struct store_attr a;
 
-    if (store_getattr(r->fs->reader, STORE_HEAD, e->ino, &a) || a.mod_rev <= s->from)
+    if (store_getattr(r->fs->reader, STORE_HEAD, e->ino, &a) || !has_changed(s, &a))
         return;
     if (a.create_rev > s->from)
         tell(r, making(a.mode), &a, name, e->len);
@@ -101,12 +107,12 @@ static bool look_at_node(struct replay *r, struct replay_stock *s, uint64_t node
         return true;
     if (S_ISDIR(a.mode) && !store_list_rev(r->fs->reader, node, &list_rev) && list_rev > a.mod_rev)
         a.mod_rev = list_rev;
-    if (s->after_len == 0 && a.mod_rev > s->from && (a.create_rev <= s->from || !replay__is_known(r, a.parent)))
+    if (s->after_len == 0 && has_changed(s, &a) && (a.create_rev <= s->from || !replay__is_known(r, a.parent)))
         tell(r, S_ISREG(a.mode) ? REPLAY_CONTENT : REPLAY_ATTRIB, &a, "", 0);
     return !S_ISDIR(a.mode) || look_at_names(r, s, node);
 }
 
-static struct replay_stock *stock_new(struct replay *r, int64_t from)
+static struct replay_stock *stock_new(struct replay *r, int64_t from, bool has_diverged)
 {
     struct replay_stock *s = calloc(1, sizeof *s);
     struct inode *in, *tmp;
@@ -119,6 +125,7 @@ static struct replay_stock *stock_new(struct replay *r, int64_t from)
         return NULL;
     }
     s->from = from;
+    s->has_diverged = has_diverged;
     HASH_ITER(hh, r->fs->inodes->by_node, in, tmp)
         if (in->nlookup && in->asked && in->making == CREATION_NONE)
             s->nodes[s->n++] = in->ino;
@@ -136,15 +143,17 @@ void replay__stock_fini(struct replay *r)
 void replay__stock(struct replay *r)
 {
     struct replay_stock *s;
+    bool has_diverged;
     int64_t from;
 
     if (!r->running || r->held)
         return;
-    if (replay__mail_stock(r, &from)) { /* may come while another one is under way */
+    if (replay__mail_stock(r, &from, &has_diverged)) { /* may come while another one is under way */
         if (r->stock && r->stock->from < from)
             from = r->stock->from;
+        has_diverged = has_diverged || (r->stock && r->stock->has_diverged);
         replay__stock_fini(r);
-        r->stock = stock_new(r, from);
+        r->stock = stock_new(r, from, has_diverged);
     }
     s = r->stock;
     if (!s || r->queue.n > QUEUE_ENOUGH)
