@@ -140,6 +140,10 @@ endif()
 install(TARGETS quorumfs RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES fs/quorumfs.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME quorumfs)
 install(FILES README.md LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR})
+foreach(folder fs/manual .github tests/bench) # the README links to their pages
+    file(GLOB pages ${folder}/*.md)
+    install(FILES ${pages} DESTINATION ${CMAKE_INSTALL_DOCDIR}/${folder})
+endforeach()
 install(DIRECTORY examples/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples USE_SOURCE_PERMISSIONS
     PATTERN quorumfs.key EXCLUDE) # the secret of the compose files
 install(FILES examples/systemd/quorumfs@.service examples/systemd/quorumfs-serve@.service examples/systemd/quorumfs-follow@.service

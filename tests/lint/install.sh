@@ -16,6 +16,9 @@ check() {
         share/bash-completion/completions/quorumfs share/man/man8/mount.fuse.quorumfs.8; do
         [ -e "$at/$f" ] || { echo "$f was not installed below $1"; exit 1; }
     done
+    while read -r f; do
+        [ -e "$at/share/doc/quorumfs/$f" ] || { echo "the installed README links to $f, which is missing"; exit 1; }
+    done < <(grep -oP '\]\(\K[^):#]+(?=[)#])' "$at/share/doc/quorumfs/README.md")
     helper=$at/sbin/mount.fuse.quorumfs
     [ "$(readlink "$helper")" = ../bin/quorumfs ] || { echo "mount.fuse.quorumfs leads to $(readlink "$helper")"; exit 1; }
     [[ $("$helper" --version) == 'quorumfs '[0-9]* ]] || { echo "the installed program does not run"; exit 1; }
