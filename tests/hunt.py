@@ -61,7 +61,7 @@ RISKS = (
     "model/.*-long",
     "tokens/(worlds|tokens|requests|faults)(-slow)?",
     "fault/(copies|clocks|space|tokens)",
-    "cluster/(linear|serializable|leases|locks)-timed",
+    "cluster/(linear|serializable|leases|locks|resume)-timed",
     "cluster/lockstorm",
     "fault/gray",
     "jobs/events",

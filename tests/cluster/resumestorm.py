@@ -14,7 +14,7 @@ import sys
 import time
 from collections import Counter
 from concurrent.futures import ProcessPoolExecutor
-from typing import Iterator
+from typing import Callable, Iterator
 
 KINDS = ["flock", "fcntl", "named", "open"]
 # The manual lists these for calls that a restart or a crash meets.
@@ -34,7 +34,9 @@ def opened(path: str, flags: int) -> Iterator[int]:
 @contextlib.contextmanager
 def locked(mount: str, kind: str) -> Iterator[None]:
     folder = mount if kind in ("flock", "fcntl") else f"{mount}/.quorum/locks"
-    lock = fcntl.lockf if kind == "fcntl" else fcntl.flock
+    lock: Callable[[int, int], object] = fcntl.flock
+    if kind == "fcntl":
+        lock = fcntl.lockf
     with opened(f"{folder}/{NAME}.{kind}", os.O_RDONLY if kind == "named" else os.O_RDWR) as fd:
         if kind != "open":
             lock(fd, fcntl.LOCK_EX)

@@ -81,7 +81,7 @@ forbid_text 'include "fs/mount/host/proc_table\.h"' 'fs/mount/wait/look\.[ch]|fs
 forbid_text '\b(process_vm_readv|pidfd_getfd|kcmp|SYS_kcmp|ptrace)\(' '-' 'this waits for a process in execve'
 forbid_text '\bpthread_cond_timedwait\(' '-' 'by default this waits for the wall clock, which can be set back: use cond_wait_until'
 # The system call of a caller is a guess, since /proc may hide it. This list may only shrink.
-guessing='host/(proc\.h|proc_call\.c)|wait/caller\.[ch]|(control/(copy|watch)|file/clamp|fresh/(fence|gate|lookup|moves|walk)|tree/attr)\.c'
+guessing='host/(proc\.h|proc_call\.c)|wait/caller\.[ch]|(control/(copy|events)|file/clamp|fresh/(fence|gate|lookup|moves|walk)|tree/attr)\.c'
 forbid_text '\b(proc_see|proc_call_of|caller_see)\(' "fs/mount/($guessing)" 'no further file may ask which system call a caller is in'
 # Two of these wait for the FUSE loop: kernel.h says which.
 forbid_text 'fuse_lowlevel_notify_(inval|delete)' 'fs/mount/host/kernel\.c' 'the kernel is told to drop something by fs/mount/host/kernel.h'

@@ -51,7 +51,7 @@ void control_listxattr(fuse_req_t req, fuse_ino_t node, size_t size);
 void control_setxattr(fuse_req_t req, fuse_ino_t node, const char *name, const char *value, size_t size, int flags);
 void control_removexattr(fuse_req_t req, fuse_ino_t node, const char *name);
 
-/* ---- Streams of events (watch.c) ---- */
+/* ---- Streams of events (watch.c, events.c) ---- */
 
 void watch_look(struct fs *fs); /* after each request: answers reads whose callers got a signal */
 /* The member stops. Streams end; one that is within a revision ends after that revision. */

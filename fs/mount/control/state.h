@@ -20,7 +20,7 @@ struct watch_names { /* watch.c: the names in watch/ and since/ that the kernel 
     bool sweeping;        /* a sweep is running (sweep.h) */
 };
 
-struct watch_streams { /* watch.c */
+struct watch_streams { /* events.c */
     struct watch_stream *all;
     int64_t noted_ns;     /* when all their positions were last noted */
     bool interrupted;     /* the caller of a waiting read got a signal: for watch_look */
