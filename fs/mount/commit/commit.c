@@ -3,8 +3,8 @@
  *   1. commit_start is called by a close that commits (close.c), by fsync, and by others who need
  *      the file in the store. It moves the edits from the open file to a `struct commit` and
  *      submits them as one command. What is written from then on belongs to the next commit.
- *   2. When the command has been applied, its caller is answered on replica's thread.
- *   3. commit_settle runs on the loop. The open file goes on with the new version. After a failure
+ *   2. When the command has been applied, its caller is answered.
+ *   3. commit_settle follows. The open file goes on with the new version. After a failure
  *      the edits are lost: it is logged, counted, and told by the next fsync of that file by that
  *      user.
  *
@@ -434,7 +434,7 @@ static void commit_send(struct commit *k)
     struct store_op op;
     struct store_command cmd = {.ops = &op, .n_ops = 1, .time_ns = commit_time(k), .uid = k->uid, .gid = 0, .pid = k->pid, .comm = k->comm};
     struct pending_call call = {.req = k->call.req, .done = k->call.kind == COMMIT_WRITE ? pending_done_write : pending_done_err,
-                                .arg = k->call.size, .settle = commit_settle, .data = k, .wake = k->makes || k->h->key_name};
+                                .arg = k->call.size, .settle = commit_settle, .data = k};
     struct store_condition condition;
     struct edits edits = {0};
     struct store_edit *list = NULL;

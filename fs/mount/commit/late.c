@@ -292,14 +292,7 @@ bool late_keep(struct fs *fs, const struct fuse_buf *request)
     note_wait(fs, r);
     *fs->late->last = r;
     fs->late->last = &r->next;
-    pending_awaited(fs, 1);
     return true;
-}
-
-static void end_wait(struct fs *fs, struct late_request *r)
-{
-    pending_awaited(fs, -1);
-    drops_wait_end(fs, &r->wait);
 }
 
 static void free_request(struct late_request *r)
@@ -327,7 +320,7 @@ void late_serve(struct fs *fs)
             *fs->late->last = r;
             fs->late->last = &r->next;
         } else {
-            end_wait(fs, r);
+            drops_wait_end(fs, &r->wait);
             noted_serve(fs, &r->buf);
             free_request(r);
         }
@@ -364,7 +357,7 @@ int late_tick(struct fs *fs, late_fail_cb fail)
         late->first = r->next;
         if (!late->first)
             late->last = &late->first;
-        end_wait(fs, r);
+        drops_wait_end(fs, &r->wait);
         if (has_to_wait(fs, &r->buf, true))
             refuse(fs, r->buf.mem, fail);
         else

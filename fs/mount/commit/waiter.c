@@ -37,8 +37,6 @@ void waiter_add(struct handle *h, const struct commit_call *call)
     w->n_in_flight = draft_is_dirty(&h->draft) ? 0 : h->draft.in_flight;
     w->wants_result = w->n_in_flight > 0;
     handle_ref(h);
-    if (w->wants_result)
-        pending_awaited(h->fs, 1);
     LL_APPEND(h->in->waiters, w);
     DL_APPEND2(h->fs->inodes->waiters, w, prev_of_all, next_of_all);
 }
@@ -46,11 +44,7 @@ void waiter_add(struct handle *h, const struct commit_call *call)
 /* It has been taken off the list of its file. */
 static void waiter_free(struct commit_waiter *w)
 {
-    struct fs *fs = w->h->fs;
-
-    if (w->wants_result)
-        pending_awaited(fs, -1);
-    DL_DELETE2(fs->inodes->waiters, w, prev_of_all, next_of_all);
+    DL_DELETE2(w->h->fs->inodes->waiters, w, prev_of_all, next_of_all);
     handle_unref(w->h);
     free(w);
 }

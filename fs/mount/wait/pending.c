@@ -1,11 +1,9 @@
 /* pending.h tells how a request waits. What makes it safe between threads:
  *
- * - Two may want to answer a request: the completion, on replica's thread, and the FUSE loop, when
- *   the caller is being killed. Whoever sets `claimed` first does.
- * - The completion (pending_finish) works in this order: it disarms the interrupt callback, puts
- *   the record into the mailbox, and replies. So the caller's next request finds the record
- *   settled.
- * - Only the FUSE loop frees a record. Behind the mailbox the completion uses copies.
+ * - Only the FUSE loop replies: with the result, or earlier if the caller is being killed. Whoever
+ *   sets `claimed` first decides which, since the completion has to know what watchers will be told.
+ * - The completion (pending_finish) disarms the interrupt callback, and puts the record into the
+ *   mailbox. From then on only the loop uses the record.
  * - The kernel sends one interrupt for a request, whatever the signal. libfuse calls
  *   pending_interrupted with its own locks held, so that only marks the record. pending_look
  *   decides: at once, and every 100 ms from then on, since the fatal signal may be a later one.
@@ -34,7 +32,7 @@
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
 
-enum { LOOK_AGAIN_MS = 100, SETTLE_MS = 10 };
+enum { LOOK_AGAIN_MS = 100 };
 
 struct pending {
     /* Set before submitting. */
@@ -58,7 +56,7 @@ struct pending {
     int64_t rev;
     uint64_t ino;
     bool finished;    /* by pending_finish */
-    bool reply_later; /* settle has to reply */
+    bool reply_later; /* the caller waits for the result */
     struct pending *next_done;
 
     /* FUSE loop only. */
@@ -76,12 +74,9 @@ struct pending_queue {
     pthread_mutex_t lock;
     struct pending *done, **done_tail; /* under lock: the mailbox, in order */
     atomic_bool has_done;              /* the mailbox is not empty */
-    atomic_int awaited;                /* not 0: each completion wakes the loop */
-    atomic_int replying;               /* calls of `done` that have yet to return */
 
     /* FUSE loop only. */
     struct pending *live; /* all that are not settled */
-    size_t n_with_done;   /* of these; their completion may not wake the loop */
     bool look;            /* one was marked since the last look */
     bool timer_armed;
 };
@@ -128,15 +123,9 @@ int pending_fd(struct fs *fs)
     return fs->pending->fd;
 }
 
-int pending_tick(const struct fs *fs, int wait_ms)
-{
-    return fs->pending->n_with_done && (wait_ms < 0 || wait_ms > SETTLE_MS) ? SETTLE_MS : wait_ms;
-}
-
-/* Nothing wakes the loop when the last reply is out, but one that stops looks again by itself. */
 bool pending_none(struct fs *fs)
 {
-    return !fs->pending->live && !atomic_load(&fs->pending->replying);
+    return !fs->pending->live;
 }
 
 bool pending_has_older(struct fs *fs, int64_t ns)
@@ -148,28 +137,23 @@ bool pending_has_older(struct fs *fs, int64_t ns)
     return false;
 }
 
-void pending_stopping(struct fs *fs)
+void pending_hurry(struct fs *fs)
 {
     for (struct pending *p = fs->pending->live; p; p = p->next)
         atomic_store(&p->is_hurried, true);
-    pending_awaited(fs, 1);
-    eventfd_write(fs->pending->wake, 1); /* what was answered before waits for a next request, and none may come */
-}
-
-void pending_awaited(struct fs *fs, int change)
-{
-    atomic_fetch_add(&fs->pending->awaited, change);
 }
 
 void pending_done_err(fuse_req_t req, int err, uint64_t ino, uint64_t arg)
 {
     (void)ino, (void)arg;
+    assert(kernel_is_loop());
     fuse_reply_err(req, fs_errno(err));
 }
 
 void pending_done_write(fuse_req_t req, int err, uint64_t ino, uint64_t arg)
 {
     (void)ino;
+    assert(kernel_is_loop());
     if (err)
         fuse_reply_err(req, fs_errno(err));
     else
@@ -186,15 +170,14 @@ static void pending_interrupted(fuse_req_t req, void *data)
     p->fs->pending->look = true;
 }
 
-static void mailbox_push(struct pending_queue *q, struct pending *p, bool wake)
+static void mailbox_push(struct pending_queue *q, struct pending *p)
 {
     pthread_mutex_lock(&q->lock);
     p->next_done = NULL;
     *q->done_tail = p;
     q->done_tail = &p->next_done;
     pthread_mutex_unlock(&q->lock);
-    atomic_store(&q->has_done, true);
-    if (wake || atomic_load(&q->awaited)) /* in this order: whoever begins to wait on the loop drains afterwards */
+    if (!atomic_exchange(&q->has_done, true))
         eventfd_write(q->wake, 1); /* fails only when the counter is full, and then it is readable anyway */
 }
 
@@ -229,14 +212,13 @@ void pending_finish(struct pending *p, int err, int64_t rev, uint64_t ino)
     struct pending_queue *q = p->fs->pending;
     const struct pending_call call = p->call;
     bool mine = call.req && !atomic_exchange(&p->claimed, true);
-    bool done = mine && call.done && !(err && err == call.undecided);
 
     assert(!p->finished);
     p->finished = true;
     p->err = err;
     p->rev = rev;
     p->ino = ino;
-    p->reply_later = mine && !done;
+    p->reply_later = mine;
     if (!err && p->command)
         q->hooks->applied(p->fs, rev, pending_news_of(&call, mine));
     if (!err)
@@ -245,17 +227,7 @@ void pending_finish(struct pending *p, int err, int64_t rev, uint64_t ino)
         q->hooks->timed_out(p->fs);
     if (mine)
         fuse_req_interrupt_func(call.req, NULL, NULL);
-    /* The loop may settle `p` before the reply is out. A daemon that stops must not end then. */
-    if (done)
-        atomic_fetch_add(&q->replying, 1);
-    /* A caller that is answered here brings the loop to settle by its next request. If there is
-     * none, pending_tick does. */
-    mailbox_push(q, p, !done || call.wake);
-    if (!done)
-        return;
-    (void)FAILPOINT("fs.pending.reply");
-    call.done(call.req, err, ino, call.arg);
-    atomic_fetch_sub(&q->replying, 1);
+    mailbox_push(q, p);
 }
 
 /* Replica's thread. */
@@ -269,8 +241,6 @@ static void pending_free(struct pending *p)
     p->fs->pending->hooks->let_go(p->fs, &p->hold);
     if (!p->posted)
         DL_DELETE(p->fs->pending->live, p);
-    if (p->call.done)
-        p->fs->pending->n_with_done--;
     free(p);
 }
 
@@ -284,8 +254,13 @@ int pending_post(struct fs *fs, pending_settle_cb settle, void *data)
     p->posted = true;
     p->call.settle = settle;
     p->call.data = data;
-    mailbox_push(fs->pending, p, true);
+    mailbox_push(fs->pending, p);
     return 0;
+}
+
+static bool is_replied_by_done(const struct pending *p)
+{
+    return p->call.done && !(p->err && p->err == p->call.undecided);
 }
 
 static void pending_settle(struct pending *p)
@@ -297,6 +272,11 @@ static void pending_settle(struct pending *p)
     int64_t rev = p->rev;
     uint64_t ino = p->ino;
 
+    if (req && is_replied_by_done(p)) {
+        (void)FAILPOINT("fs.pending.reply");
+        call.done(req, err, ino, call.arg);
+        req = NULL;
+    }
     pending_free(p);
     if (call.settle)
         call.settle(fs, req, err, rev, ino, call.data);
@@ -413,6 +393,8 @@ void pending_end(struct fs *fs)
         next = p->next;
         if (p->held)
             pending_complete(&p->request, QE_SHUTDOWN, 0, 0);
+        if (is_replied_by_done(p))
+            continue;
         if (p->reply_later) /* what took effect must not be told as if it had not: there is only nobody left to say how */
             fuse_reply_err(p->call.req, fs_errno(p->err ? p->err : QE_TIMEDOUT));
         p->reply_later = false;
@@ -443,8 +425,6 @@ struct pending *pending_wait(struct fs *fs, const struct pending_call *call)
     p->request.data = p;
     p->request.cb = pending_complete;
     DL_PREPEND(fs->pending->live, p);
-    if (call->done)
-        fs->pending->n_with_done++;
     if (call->req)
         fuse_req_interrupt_func(call->req, pending_interrupted, p);
     return p;

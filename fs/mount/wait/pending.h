@@ -3,9 +3,9 @@
  *
  * How a request waits for a command:
  *   1. Its handler calls pending_submit on the FUSE loop, and returns.
- *   2. When the command has been applied, `done` sends the reply on replica's thread.
- *   3. `settle` runs on the FUSE loop, before any later request is handled. It does what only the
- *      loop may do with the result, and frees `data`. Without a `done` it also sends the reply.
+ *   2. When the command has been applied, replica's thread wakes the loop, where `done` sends the reply.
+ *   3. `settle` follows, before any later request is handled. It uses the result, and frees `data`.
+ *      Without a `done` it also sends the reply.
  * A caller that is being killed is answered EINTR at once, and its command goes on: then `done` is
  * not called, and `settle` gets no request (NULL).
  *
@@ -17,7 +17,7 @@
 
 #include "fs/mount/fs.h"
 
-/* Any thread: sends the reply. `ino` as settle has it; `arg` is the caller's number. */
+/* The FUSE loop: sends the reply. `ino` as settle has it; `arg` is the caller's number. */
 typedef void (*pending_done_cb)(fuse_req_t req, int err, uint64_t ino, uint64_t arg);
 /* The FUSE loop: called once, whatever happens. If `req` is not NULL, it has to reply. */
 typedef void (*pending_settle_cb)(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data);
@@ -56,7 +56,6 @@ struct pending_call {
     /* A commit. */
     uint64_t expected;        /* if the command changed another inode than this one, the kernel drops that too; 0: no matter */
     int undecided;            /* an error that is not replied by done: settle may try something else; 0: none */
-    bool wake;                /* others wait for settle, so it must not wait for the caller's next request */
     /* If not NULL, the command waits for `close-timeout`, also without a leader. This is asked once, on the
      * FUSE loop, when `timeout` has passed. False ends the wait. So does a stop of the member. */
     bool (*may_wait_longer)(struct fs *fs, void *data);
@@ -107,11 +106,7 @@ void pending_drain(struct fs *fs);     /* settles; looks at the callers that got
 void pending_woken(struct fs *fs);     /* the same, when pending_fd is readable */
 bool pending_none(struct fs *fs);      /* nothing waits */
 bool pending_has_older(struct fs *fs, int64_t ns); /* settles; a command or barrier from before that time is left */
-void pending_stopping(struct fs *fs);  /* from now on each completion wakes the loop, which waits for pending_none */
-void pending_awaited(struct fs *fs, int change); /* one more (1), or less (-1), for whom each completion wakes the loop */
-/* Shortens the loop's sleep of `wait_ms` (-1: no limit) while a call may be answered by `done`. That
- * does not wake the loop, and the events of inotify must not wait for a next request. */
-int pending_tick(const struct fs *fs, int wait_ms);
+void pending_hurry(struct fs *fs);     /* the member stops: closes wait no longer than other commands */
 /* The member has stopped: settles all without a request. Callers to whom settle would have replied
  * are told the error, or ETIMEDOUT if their command took effect. */
 void pending_end(struct fs *fs);

@@ -155,7 +155,7 @@ static void begin_stop(struct fs *fs, void *arg)
     (void)arg;
     fs->has_left = true;
     fs->stage = FS_STOPPING;
-    pending_stopping(fs);
+    pending_hurry(fs);
     if (world_chance(500)) { /* its kernel can repeat the calls that wait */
         locks_suspend(fs);
         return;

@@ -4,11 +4,11 @@
 #include <string.h>
 
 #include "fs/mount/file/loss.h"
+#include "fs/mount/host/kernel.h"
 #include "fs/mount/tree/tree.h"
 
 struct sent sent[SENT_MAX];
 size_t n_sent, n_arrived;
-int awaited;
 struct kit *kit;
 struct fs fs;
 static struct fs_options opt;
@@ -16,7 +16,6 @@ static int replica; /* only its address counts */
 
 void __wrap_pending_submit(struct fs *f, struct store_command *cmd,
                            const struct pending_call *call);
-void __wrap_pending_awaited(struct fs *f, int change);
 int __wrap_fuse_reply_err(fuse_req_t req, int err);
 int __wrap_fuse_reply_write(fuse_req_t req, size_t count);
 const struct fuse_ctx *__wrap_fuse_req_ctx(fuse_req_t req);
@@ -44,12 +43,6 @@ void __wrap_pending_submit(struct fs *f, struct store_command *cmd, const struct
     stamped.member = stamp.member;
     sent[n_sent].call = *call;
     assert_int_equal(store_command_encode(&stamped, &sent[n_sent++].bytes), 0);
-}
-
-void __wrap_pending_awaited(struct fs *f, int change)
-{
-    (void)f;
-    awaited += change;
 }
 
 int __wrap_fuse_reply_err(fuse_req_t req, int err)
@@ -141,6 +134,7 @@ int setup(void **state)
     n_sent = n_arrived = 0;
     memset(&fs, 0, sizeof fs);
     fs.opt = &opt;
+    kernel_loop_begins();
     fs.replica = (struct replica *)&replica;
     fs.reader = kit->r;
     return inode_open_table(&fs);
@@ -149,7 +143,7 @@ int setup(void **state)
 int teardown(void **state)
 {
     assert_int_equal(n_arrived, n_sent);
-    assert_int_equal(awaited, 0);
+    assert_null(fs.inodes->waiters);
     for (size_t i = 0; i < n_sent; i++)
         buf_fini(&sent[i].bytes);
     memset(sent, 0, sizeof sent);

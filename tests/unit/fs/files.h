@@ -28,7 +28,6 @@ struct sent { /* on its way to the cluster */
 
 extern struct sent sent[SENT_MAX];
 extern size_t n_sent, n_arrived;
-extern int awaited; /* for whom completions wake the loop */
 extern struct kit *kit;
 extern struct fs fs;
 

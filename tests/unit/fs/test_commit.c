@@ -215,7 +215,7 @@ static void an_fsync_waits_for_what_another_one_has_sent(void **state)
     commit_fsync(request(&a, MAKER, 0), h);
     commit_fsync(request(&b, MAKER, 0), h);
     assert_int_equal(b.told, UNANSWERED);
-    assert_int_equal(awaited, 1);
+    assert_non_null(fs.inodes->waiters);
     is_refused(QE_NOSPC);
     assert_int_equal(a.told, ENOSPC);
     assert_int_equal(b.told, ENOSPC); /* its data is not there, either */

@@ -205,9 +205,11 @@ static void a_caller_is_told_before_the_loop_settles(void **state)
     submit(&(struct pending_call){0});
     assert_int_equal(seen.n_held, 1);
     result(0, 0);
-    assert_int_equal(asker.told, 0); /* by replica's thread: the loop may be busy */
+    assert_int_equal(asker.told, UNANSWERED); /* replica's thread only wakes the loop */
+    assert_int_equal(poll(&(struct pollfd){.fd = pending_fd(&fs), .events = POLLIN}, 1, 0), 1);
     assert_int_equal(seen.n_settled, 0);
-    pending_drain(&fs);              /* before the next request is handled */
+    pending_woken(&fs);
+    assert_int_equal(seen.told_before, 0);
     assert_false(seen.has_to_reply);
     assert_int_equal(seen.news, PENDING_ANNOUNCED);
     assert_int_equal(seen.n_held, 0);
@@ -257,9 +259,9 @@ static void another_signal_changes_nothing(void **state)
     signal_caller(false);
     assert_int_equal(asker.told, UNANSWERED);
     result(QE_NOSPC, 0);
+    pending_drain(&fs);
     assert_int_equal(asker.told, ENOSPC);
     assert_int_equal(seen.n_applied, 0);
-    pending_drain(&fs);
 }
 
 static void a_barrier_ends_in_time_whatever_replica_does(void **state)

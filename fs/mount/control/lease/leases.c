@@ -265,7 +265,7 @@ static void leases_setattr(fuse_req_t req, fuse_ino_t node, struct stat *attr, i
 
 /* ---- Granting and revoking ---- */
 
-/* Replies to mkdir with the new lease `id`. Any thread. */
+/* Replies to mkdir with the new lease `id`. */
 static void granted(fuse_req_t req, int err, uint64_t id, uint64_t arg)
 {
     const struct store_lease l = {.id = id, .owner = fuse_req_ctx(req)->uid, .ttl_ns = TTL_INITIAL_NS};

@@ -550,7 +550,7 @@ static void txn_view_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info
     fuse_reply_err(req, fs_errno(err));
 }
 
-/* Answers a write to `commit`. Any thread. */
+/* Answers a write to `commit`. */
 static void commit_done(fuse_req_t req, int err, uint64_t ino, uint64_t size)
 {
     (void)ino;
