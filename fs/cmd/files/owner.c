@@ -87,6 +87,11 @@ bool owner_has_more_readers(const struct stat *was, const struct stat *is)
     return is->st_mode & group && !(was->st_mode & others) && has_other_group(was, is);
 }
 
+bool owner_is_better_example(const struct stat *st, const struct stat *chosen)
+{
+    return S_ISREG(st->st_mode) && S_ISDIR(chosen->st_mode);
+}
+
 void owner_warn_of_file(struct client *c, const char *path, const struct stat *was,
                         const struct stat *is, size_t n, const char *advice)
 {
@@ -102,7 +107,7 @@ void owner_warn_of_file(struct client *c, const char *path, const struct stat *w
 
 void owner_warn_of_readers(struct comparison *k, struct side *before, const char *advice)
 {
-    struct stat first_was, first_is;
+    struct stat first_was = {0}, first_is = {0};
     const char *first = NULL;
     size_t n = 0;
 
@@ -115,7 +120,10 @@ void owner_warn_of_readers(struct comparison *k, struct side *before, const char
             side_stat(k->new, x->path, &e, &is) || (!k->owners && was.st_uid != geteuid()))
             continue;
         is.st_gid = k->owners ? is.st_gid : OWNER_ANY;
-        if (!owner_has_more_readers(&was, &is) || n++ > 0)
+        if (!owner_has_more_readers(&was, &is))
+            continue;
+        n++;
+        if (first && !owner_is_better_example(&is, &first_is))
             continue;
         first = x->path;
         first_was = was;

@@ -12,12 +12,14 @@ int owner_parse(struct client *c, const char *text, struct owner *out);
  * `top` counts. */
 void owner_warn_of_changes(struct comparison *k, struct side *before, const char *top);
 
-/* Whether a file's new mode and group let users read who could not before. */
+/* Whether the new mode and group of a file or directory let users read who could not before. */
 bool owner_has_more_readers(const struct stat *was, const struct stat *is);
-/* Warns of `n` such files, by the first one. */
+/* Warns of `n` such names, by one of them. */
 void owner_warn_of_file(struct client *c, const char *path, const struct stat *was,
                         const struct stat *is, size_t n, const char *advice);
 /* Warns of those among the changes. */
 void owner_warn_of_readers(struct comparison *k, struct side *before, const char *advice);
+/* Such a warning names the first file, or else the first directory. */
+bool owner_is_better_example(const struct stat *st, const struct stat *chosen);
 
 #endif

@@ -368,7 +368,10 @@ void plain_warn_of_readers(struct install *in)
             continue;
         if (S_ISLNK(was.st_mode) && !file_behind(in, s->path, full_path(in, s->path), &was))
             continue;
-        if (!owner_has_more_readers(&was, &s->wanted) || n++ > 0)
+        if (!owner_has_more_readers(&was, &s->wanted))
+            continue;
+        n++;
+        if (first && !owner_is_better_example(&s->wanted, &first->wanted))
             continue;
         first = s;
         first_was = was;
