@@ -2,7 +2,7 @@
 # The last release is upgraded, downgraded and upgraded again while its mounts stay. On each member a
 # writer works inside the mount, a program keeps a file open, and inotifywait watches. Followers of
 # the earlier release run all the time: one on a mount, and from 0.5.0 on one with a token.
-# QFS_RELEASE names an earlier release instead.
+# QFS_RELEASE names the release, by default 0.6.0.
 # shellcheck disable=SC2016,SC2153,SC2154
 # bats file_tags=slow
 load ../lib/harness
@@ -47,7 +47,7 @@ start_followers() {
     copies=("$S/on-mount")
     "$OLD" follow "$M2/conf$T" "$S/on-mount" >&2 3>&- &
     started+=("$!")
-    [ -z "${QFS_RELEASE:-}" ] || return 0
+    [[ ${QFS_RELEASE:-} != @(c1222c0e|ff248f68) ]] || return 0
     copies+=("$S/by-token")
     (umask 077 && "$OLD" invite "$M1" --name web --only "conf$T" >"$S/token")
     "$OLD" follow "conf$T" "$S/by-token" --line "$S/token" >&2 3>&- &
