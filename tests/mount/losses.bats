@@ -89,6 +89,19 @@ each_call_fails_once() { # HOW ERROR
     each_call_fails_once KILL "Stale file"
 }
 
+@test "sync also reports a write through a lease that a restart has dropped" {
+    local signal lease=$MNT/.quorum/leases/lost
+    mkdir "$lease"
+    echo 1h >"$lease/ttl"
+    for signal in KILL HUP; do
+        lose $signal "$lease/keys/${T#"$MNT/"}/f" wct
+        fails_with "Stale file" sync "$T/f"
+        holds "$T/f" old
+    done
+    restart KILL
+    sync "$T/f"
+}
+
 # bats test_tags=slow
 @test "a mark outlasts restarts, and is not made twice" {
     A open 3 "$T/f" wt

@@ -267,6 +267,38 @@ n_kept() { sed -n 's/^quorumfs_leases_kept //p' "$Q/metrics"; }
     each_kind B gets_lock
 }
 
+waits_after_truncation() { # as in: exec 9>FILE; flock 9; echo $$ >&9
+    local signal name
+    needs_resend
+    : >"$T/lock"
+    for name in A B; do actor_start $name setsid; done
+    A open 3 "$T/lock" wct
+    A flock 3 x
+    [ -z "$1" ] || { A write 3 "$1" && A fsync 3; }
+    B open 3 "$T/lock" wct
+    actor_begin B flockw 3 x
+    has_lock A
+    for signal in HUP KILL; do
+        becomes waiters 1 n_rows waits
+        restart $signal
+        has_recovered
+    done
+    holds "$T/lock" "$1"
+    A flock 3 u
+    gets_lock B
+    B write 3 B
+    B close 3
+    holds "$T/lock" B
+}
+
+@test "a holder and a waiter that have opened an empty lock file with O_TRUNC go on" {
+    waits_after_truncation ''
+}
+
+@test "so do they if the holder has written into the lock file" {
+    waits_after_truncation 'the pid of A'
+}
+
 is_shut_down() { actor_end "$1" ESHUTDOWN; }
 
 @test "where the kernel repeats nothing, waiters fail and holders stay" {

@@ -4,6 +4,7 @@
 
 #include "fs/mount/commit/rules.h"
 #include "fs/mount/file/holder.h"
+#include "fs/mount/file/noted.h"
 #include "fs/mount/host/proc.h"
 
 static bool does(enum operation op, enum rule_then then, const struct call *c,
@@ -267,9 +268,12 @@ bool order_is_replacing(const struct call *c)
 void order_set_rights(const struct call *c, const struct store_op *set,
                       const struct store_attr *now)
 {
-    for (struct handle *o = handle_first(c->in); o; o = handle_next(o))
-        if (takes_rights(c, o))
+    for (struct handle *o = handle_first(c->in); o; o = handle_next(o)) {
+        if (takes_rights(c, o)) {
             rights_add(&o->draft.rights, set, now);
+            noted_file(o);
+        }
+    }
 }
 
 void order_show_rights(const struct call *c, struct store_attr *attr)

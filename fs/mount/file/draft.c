@@ -28,6 +28,8 @@ static void become(struct handle *h, enum draft_state state)
 
     (void)moves;
     assert(state == h->draft.state || (moves[h->draft.state] & (1U << state)));
+    if (h->note && (state != h->draft.state || h->draft.error))
+        h->note->bits &= ~(uint32_t)NOTE_ONLY_TRUNC;
     h->draft.state = state;
     dirty_note(h);
 }

@@ -187,6 +187,23 @@ void loss_note(const struct handle *h, struct loss_of what)
     save(l);
 }
 
+void loss_note_key(struct fs *fs, const struct note *n)
+{
+    const struct loss_facts key = {
+        .ino = n->file.key_ino, .uid = n->file.uid, .session = n->file.session};
+    struct loss *l = find_or_add(fs, &key);
+    struct store_attr attr;
+
+    if (!l)
+        return;
+    l->facts.calls |= LOSS_FSYNC;
+    l->facts.error = ESTALE;
+    l->facts.name = n->file.name;
+    if (!committed_attr(fs, key.ino, &attr))
+        bind_to(l, &attr);
+    save(l);
+}
+
 static bool is_of_file(const struct loss *l, const struct handle *h, uint64_t ino)
 {
     return l->facts.ino == ino || (h->in->creation && l->facts.name == h->in->creation->name_hash);

@@ -33,6 +33,8 @@ struct loss_of {
 
 /* What was written through `h` is lost. */
 void loss_note(const struct handle *h, struct loss_of what);
+/* The same for a writer in leases/NAME/keys, of which a restart leaves only the note. */
+void loss_note_key(struct fs *fs, const struct note *n);
 /* A commit through `h` has taken effect in the file `ino` of the store. It counts as a new content
  * unless it only appends. */
 void loss_committed(const struct handle *h, uint64_t ino, bool is_new_content);
