@@ -42,7 +42,8 @@ call_ends() {
     for signal in HUP KILL KILL; do
         away $signal
         each_kind A has_lock
-        back && has_recovered
+        back
+        has_recovered
         same "the locks after SIG$signal" "$(rows holds)" "$before"
     done
     each_kind A has_lock
@@ -94,7 +95,8 @@ is_killed() { actor_signal "$1" KILL; }
     away KILL
     has_lost child
     has_lock B
-    back && has_recovered
+    back
+    has_recovered
     if resends; then actor_end A ESTALE; else actor_end A ECONNABORTED; fi
     B lock 3 w
 }
@@ -109,7 +111,8 @@ is_killed() { actor_signal "$1" KILL; }
     kill "${started[0]}"
     wait "${started[0]}"
     allow_log 'lock: a lock on .* is lost'
-    back && has_recovered
+    back
+    has_recovered
     each_kind A has_lost
     A_flock fails ESTALE write 3 late
     A_flock open 4 "$MNT/$LOCKED" wa
@@ -261,7 +264,8 @@ n_kept() { sed -n 's/^quorumfs_leases_kept //p' "$Q/metrics"; }
     done
     away KILL
     each_kind C is_killed
-    back && has_recovered
+    back
+    has_recovered
     becomes waiters 4 n_rows waits
     each_kind A closes
     each_kind B gets_lock
