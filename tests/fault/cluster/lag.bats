@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Member 3 falls behind: by a slow link, or by a full disk. Member 1 leads.
-# shellcheck disable=SC2034,SC2154
+# shellcheck disable=SC2016,SC2034,SC2154
 load ../../lib/harness
 load ../../lib/netns
 load ../../lib/cluster
