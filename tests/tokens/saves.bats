@@ -75,6 +75,18 @@ is_undone() {
     same contents "$(<"$D/old") $(<"$D/site")" 'edited good'
 }
 
+@test "putting a fresh backup back is a change of its own" {
+    env -C "$D" sh -c 'cp site backup && echo edited >site && mv backup site'
+    quorumfs rollback "$D"
+    same contents "$(<"$D/backup") $(<"$D/site")" 'good edited'
+}
+
+@test "a change between a write and its rename stays, and only the rename is undone" {
+    env -C "$D" sh -c 'echo bad >t && echo edited >other && mv t site'
+    quorumfs rollback "$D" 2>&1 | grep '/t" comes back'
+    same contents "$(<"$D/other") $(<"$D/site")" 'edited good'
+}
+
 @test "rollback warns if it undoes only the last change of a process" {
     local before
     before=$(<"$M1/.quorum/revision")

@@ -261,8 +261,8 @@ static int extend_over_temporary(struct history *h, struct extent *x, struct sta
     return status;
 }
 
-/* A file is temporary only if it was created just before its rename. If that replaces nothing, it
- * may as well be an ordinary rename, so nothing else may have changed in between. */
+/* A file is temporary only if it was created just before its rename, and nothing else has changed
+ * in between. Otherwise it may be a backup that is put back. */
 static int add_temporary(struct history *h, struct extent *x, struct last_change *out)
 {
     struct extent longer = *x;
@@ -280,7 +280,7 @@ static int add_temporary(struct history *h, struct extent *x, struct last_change
         status = extend_over_temporary(h, &longer, &source);
     if (status || longer.end == x->end)
         return status;
-    if (!source.st_mode && (replaced.st_mode || (!longer.is_mixed && x->end == x->first + 1)))
+    if (!source.st_mode && !longer.is_mixed && (replaced.st_mode || x->end == x->first + 1))
         *x = longer;
     else
         out->temporary = client_format(h->c, "%s", x->temporary);
