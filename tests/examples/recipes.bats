@@ -117,6 +117,19 @@ publish() { "$QUORUMFS" publish "$S/abc" "$T/topic" >/dev/null; }
     done
 }
 
+# bats test_tags=timed
+@test "on-change.sh runs its command about once a second under steady writes" {
+    local end
+    start watch on-change.sh topic cat /proc/uptime
+    wait_until 10 test -s "$S/watch.out"
+    end=$((SECONDS + 7))
+    while ((SECONDS < end)); do
+        echo x >topic/f
+        nap
+    done
+    awk '{ print } NR > 1 && $1 - last > 2 { late = 1 } { last = $1 } END { exit late || NR < 5 }' "$S/watch.out"
+}
+
 @test "on-change.sh runs when its directory is removed, and when it is back" {
     publish
     start watch on-change.sh topic sh -c 'cat topic/a || echo gone'
