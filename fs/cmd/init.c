@@ -279,7 +279,7 @@ static bool is_elsewhere(const struct fs_options *old)
     bool elsewhere = *address && replica_may_listen(address, true, &why);
 
     if (elsewhere)
-        log_info("init", "listen and advertise of \"%s\" are not taken over: %s", old->dir, buf_cstr(&why));
+        log_info("restore", "listen and advertise of \"%s\" are not taken over: %s", old->dir, buf_cstr(&why));
     buf_fini(&why);
     return elsewhere;
 }
@@ -295,7 +295,7 @@ static int inherit(struct fs_options *o, struct buf *why)
     buf_printf(&path, "%s/quorumfs.conf", o->dir);
     if (!status && access(buf_cstr(&path), F_OK)) {
         if (opts_load(&old, &bad))
-            log_warn("init", "the settings of \"%s\" are not taken over: %s", o->from, buf_cstr(&bad));
+            log_warn("restore", "the settings of \"%s\" are not taken over: %s", o->from, buf_cstr(&bad));
         else
             moves = moves || is_elsewhere(&old);
         for (const char *const *name = fs_options_names(); !bad.len && !status && *name; name++)

@@ -377,6 +377,26 @@ static int compare(const struct plan *p, const struct extent *log, const struct 
     return err;
 }
 
+/* Cutting the log helps only if the database has applied nothing beyond the cut. */
+static void advise_on_damaged_end(const struct plan *p, const struct store_position *pos)
+{
+    struct buf unused = {0};
+    struct plan quiet = *p;
+    struct extent intact;
+
+    quiet.why = &unused;
+    if (measure(&quiet, 0, &intact) || (pos && intact.last < pos->applied))
+        buf_printf(p->why,
+                   "; a cluster of one can also go on with its database: copy the data directory "
+                   "without \"raft\", and then run quorumfs restore COPY NEWDIR");
+    else
+        buf_printf(p->why,
+                   "; a cluster of one can also give up its last writes: copy the data directory, "
+                   "and then run truncate -s %" PRIu64 " \"%s/%s\"",
+                   p->damaged_end->scan.used_bytes, p->dir, p->damaged_end->file.name);
+    buf_fini(&unused);
+}
+
 static int plan_start(struct plan *p, const uint8_t *cluster_id, const struct store_position *pos)
 {
     struct segment_metadata metadata[2];
@@ -398,10 +418,7 @@ static int plan_start(struct plan *p, const uint8_t *cluster_id, const struct st
     if (err == QE_CORRUPT)
         buf_printf(p->why, "; " DIR_REMEDY);
     if (p->damaged_end)
-        buf_printf(p->why,
-                   "; a cluster of one can also give up its last writes: copy the data directory, "
-                   "and then run truncate -s %" PRIu64 " \"%s/%s\"",
-                   p->damaged_end->scan.used_bytes, p->dir, p->damaged_end->file.name);
+        advise_on_damaged_end(p, pos);
     return err || !pos ? err : compare(p, &log, pos);
 }
 

@@ -204,7 +204,8 @@ static int read_segments(struct reading *r, const char *copy, const struct segme
         if (!err && scan.tail == SEGMENT_DAMAGED)
             err = refuse(r->why, "the log of \"%s\" is damaged behind index %" PRIu64 ": \"%s\": %s; its database has applied %" PRIu64, r->raft,
                          r->next - 1, files[i].name, scan.detail, r->pos.applied);
-        if (err == QE_CORRUPT && scan.is_at_end && files[i].kind == SEGMENT_OPEN && (i + 1 == n || files[i + 1].kind != SEGMENT_OPEN))
+        if (err == QE_CORRUPT && scan.is_at_end && r->next > r->pos.applied &&
+            files[i].kind == SEGMENT_OPEN && (i + 1 == n || files[i + 1].kind != SEGMENT_OPEN))
             buf_printf(r->why, "; to lose only the last writes, run truncate -s %" PRIu64 " raft/%s in a whole copy instead", scan.used_bytes, files[i].name);
         if (scan.tail == SEGMENT_TORN)
             torn = files[i].name;
@@ -269,13 +270,13 @@ int salvage_apply(void *data, struct store *s, struct buf *why)
         return QE_NOMEM;
     store_position(s, &r.pos);
     if (stat(v->source->raft, &st) && errno == ENOENT) {
-        log_warn("init", "there is no \"%s\": what the log had and the database has not is not in the new cluster", v->source->raft);
+        log_warn("restore", "there is no \"%s\": what the log had and the database has not is not in the new cluster", v->source->raft);
         free(copy);
         return 0;
     }
     err = belongs(v, &r.pos, &is_reader, why);
     if (!err && is_reader) {
-        log_warn("init", "\"%s\" is a reader's: what had not come to it is not in the new cluster", v->source->path);
+        log_warn("restore", "\"%s\" is a reader's: what had not come to it is not in the new cluster", v->source->path);
         free(copy);
         return 0;
     }
@@ -290,7 +291,7 @@ int salvage_apply(void *data, struct store *s, struct buf *why)
     if (!err)
         err = dir_remove_log(copy, why);
     if (!err && r.n_commands)
-        log_info("init", "applied what only the log of \"%s\" had entries=%" PRIu64 " last=%" PRIu64 ": all that was acknowledged and came to this "
+        log_info("restore", "applied what only the log of \"%s\" had entries=%" PRIu64 " last=%" PRIu64 ": all that was acknowledged and came to this "
                  "member is there; the last of them may be writes of which nobody was told whether they took effect", v->source->path, r.n_commands, r.end);
     free(copy);
     return err;

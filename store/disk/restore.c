@@ -296,7 +296,7 @@ static void warn_of_lines(struct store *s)
     struct node dir;
 
     if (!node_load_name(s, STORE_ROOT_INO, (struct store_bytes){STORE_PARTS, strlen(STORE_PARTS)}, &dir))
-        log_warn("init", "the copy has " STORE_PARTS ": access tokens that were revoked since work again, and machines with a token need what "
+        log_warn("restore", "the copy has " STORE_PARTS ": access tokens that were revoked since work again, and machines with a token need what "
                  "\"quorumfs invite --members\" prints");
     node_fini(&dir);
 }
