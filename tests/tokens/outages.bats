@@ -128,7 +128,8 @@ sh -c 'touch begun; exec sleep 600'
 END
     start holder lock --mount "$M1" "$T" --grace 10m -- bash failover
     wait_until 60 test -e begun
-    on 1 restart HUP
+    member_end 1
+    members_start 1
     exits_with holder 1
-    test -e cleaned
+    test -e "$S/cleaned"
 }
