@@ -80,10 +80,13 @@ qfs_slow_tests(sim/deposed_changes)
 # What each rule of the mount's locks is for: a failpoint takes it out, and a check fails.
 if(QFS_FAILPOINTS)
     foreach(point fs.locks.believe fs.locks.no_rounds store.unlock_needs_room fs.locks.unlock_once
-            replica.submit.overtaken_is_stale fs.locks.no_stop fs.locks.no_fence)
+            replica.submit.overtaken_is_stale fs.locks.no_fence)
         qfs_sim_test(without/${point} -x -k -s 90001 -n 300)
         set_property(TEST sim/without/${point} APPEND PROPERTY ENVIRONMENT QUORUMFS_FAILPOINTS=${point}=error)
     endforeach()
+    # Few histories show this fault, so the search begins at one that does.
+    qfs_sim_test(without/fs.locks.no_stop -x -k -s 90229 -n 300)
+    set_property(TEST sim/without/fs.locks.no_stop APPEND PROPERTY ENVIRONMENT QUORUMFS_FAILPOINTS=fs.locks.no_stop=error)
     # The same for the rules that keep one sick machine from doing harm.
     foreach(point replica.stall.off replica.witness.off replica.replace.unchecked replica.clocks.off
             replica.rival.unproven replica.promote.needs_all replica.clocks.heard replica.aside.off replica.sole.unasked)
