@@ -5,6 +5,7 @@ load ../../lib/harness
 load ../../lib/netns
 load ../../lib/cluster
 load ../../lib/disks
+load ../../lib/resume
 load sick
 
 SICK_PROBES=1
@@ -14,6 +15,7 @@ setup() {
 }
 teardown() {
     local rc=0
+    actors_end
     sick_end || rc=1
     netns_file_end
     return $rc
@@ -70,6 +72,25 @@ is_paused() { fill_disk 3 0 && write_large && health_names 3 3 'takes no changes
     make_room 3
     recovers 3
     cmp "$M1/large" "$M3/large"
+}
+
+# bats test_tags=slow
+@test "a waiter on a member with a full disk keeps the lock from nobody" {
+    LOCKED=f
+    echo 10s >"$M1/.quorum/config/session-ttl"
+    starts_holding A open "$M1"
+    starts_waiting B open "$M3"
+    becomes waiters 1 n_rows waits "$M3"
+    starts_waiting C open "$M2"
+    becomes waiters 2 n_rows waits "$M3"
+    wait_until 60 is_paused
+    closes A
+    gets_lock C
+    make_room 3
+    recovers 3
+    actor_waits B
+    closes C
+    gets_lock B
 }
 
 # bats test_tags=timed
