@@ -40,7 +40,8 @@ static int settle_unnamed(struct client *c, const char *mount)
                             "%s is a mount of another cluster than the token's: " TOKEN_ADVICE
                             "; or name that mount with --mount",
                             mount);
-    return settle(c, mount, mount);
+    mount_open_root(c, mount);
+    return 0;
 }
 
 static int find_default(struct client *c)
