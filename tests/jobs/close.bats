@@ -6,9 +6,9 @@ load ../lib/cluster
 load ../lib/linger
 
 setup_file() {
-    export PATIENT=(--session-ttl 1h) QUORUMFS_CLOSE_TIMEOUT=10m
+    export PATIENT=(--session-ttl 10s) QUORUMFS_CLOSE_TIMEOUT=10m
     cluster_file 2
-    allow_log 'commit of .* failed|majority|2 voters'
+    allow_log 'commit of .* failed|majority|2 voters|lock: '
     export QUORUMFS_TIMEOUT=3s
     on 1 restart HUP
 }
@@ -106,14 +106,32 @@ begin_close() {
     wait_until 30 file_is 2 "$T.new" late
 }
 
-@test "a write under a lock waits only for timeout, so that it cannot overwrite the next holder's" {
+@test "a write under a lock waits only while the lock lasts, so that it cannot overwrite the next holder's" {
     A open 9 "$F.lock" wc
-    A flock 9 x
+    A child flock 9 x # as flock(1) does with a descriptor
     begin_close A
     actor_end A ETIMEDOUT
     regain_majority
     wait_until 30 write_on 1 "$T.later" x
     is_stored old
+}
+
+@test "so does a write under a named lock" {
+    A open 9 "$M1/.quorum/locks/$T" w
+    begin_close A
+    actor_end A ETIMEDOUT
+}
+
+@test "the lock of another job does not shorten the wait, even if its process has ended" {
+    actor_start B setsid
+    B open 9 "$F.lock" wc
+    B child flock 9 x
+    B open 3 "$F.locked" wct
+    begin_close A
+    B fails ETIMEDOUT close 3
+    regain_majority
+    actor_end A
+    is_stored new
 }
 
 @test "it holds up no restart, and sync reports the loss" {
@@ -131,6 +149,21 @@ begin_close() {
     within 30 "$QUORUMFS" stop "$M1"
     actor_end A ETIMEDOUT
     on 1 daemon_gone
+}
+
+@test "a write under a lock outlasts timeout while the lock lasts" {
+    echo 1h >"$M1/.quorum/config/session-ttl"
+    on 1 restart HUP
+    wait_until 30 write_on 1 "$T" old
+    actor_start B setsid
+    B open 3 "$F.exit" wct
+    A open 9 "$F.lock" wc
+    A flock 9 x
+    begin_close A
+    B exit
+    regain_majority
+    actor_end A
+    is_stored new
 }
 
 @test "it fails when close-timeout has passed" {

@@ -22,6 +22,7 @@ runs() { [ ! -e "$out/stop" ]; }
 
 job_append() { echo "$round" >>"$dir/append.$me"; }
 job_create() { echo "$round" >"$dir/create.$me/$round"; }
+job_locked() { (flock 9 && echo "$round" >>"$dir/locked.$me") 9>>"$dir/own.$me"; }
 job_synced() { echo "$round" >>"$dir/synced.$me" && sync "$dir/synced.$me"; }
 
 # A slow command. It keeps its file open while OUT/slow exists, so its close can be put into an event.

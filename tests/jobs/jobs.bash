@@ -3,7 +3,7 @@
 
 COLUMNS_OF_TABLE=(echo echo+sync read watch lease lock)
 declare -gA JOBS_OF=(
-    [echo]='append create replace slow' [echo+sync]=synced [read]=read [watch]=watch
+    [echo]='append create replace slow locked' [echo+sync]=synced [read]=read [watch]=watch
     [lease]='renew alive register' [lock]='lock hold rival'
 )
 
@@ -124,7 +124,7 @@ jobs_judge() {
     jobs_stop
     for job in "${JOBS[@]}"; do
         case $job in
-        append | create | slow | synced) for n in 1 2 3; do check_writes "$job" "$n"; done ;;
+        append | create | slow | locked | synced) for n in 1 2 3; do check_writes "$job" "$n"; done ;;
         watch) for n in "${MACHINES[@]}"; do check_watcher "$n"; done ;;
         esac
     done

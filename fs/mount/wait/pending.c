@@ -305,21 +305,19 @@ static bool may_outlast_timeout(const struct pending *p)
     return p->call.may_wait_longer && p->fs->opt->close_timeout_ms > p->fs->opt->timeout_ms;
 }
 
-/* Returns whether `timeout` has yet to pass. */
+/* Returns whether it needs another look. */
 static bool look_at_close(struct pending *p, int64_t now_ns)
 {
     if (now_ns - p->since_ns < p->fs->opt->timeout_ms * INT64_C(1000000))
         return true;
-    if (!p->is_overdue) {
-        p->is_overdue = true;
-        if (!p->call.may_wait_longer(p->fs, p->call.data))
-            atomic_store(&p->is_hurried, true);
-        else if (pending_is_awaited(p) && proc_is_exiting(p->tid))
-            pending_give_up(p, ETIMEDOUT);
-    }
+    if (!p->call.may_wait_longer(p->fs, p->call.data))
+        atomic_store(&p->is_hurried, true);
+    if (!p->is_overdue && pending_is_awaited(p) && proc_is_exiting(p->tid))
+        pending_give_up(p, ETIMEDOUT);
+    p->is_overdue = true;
     if (p->marked && pending_is_awaited(p) && proc_is_asked_to_end(p->tid))
         pending_give_up(p, ETIMEDOUT);
-    return false;
+    return !atomic_load(&p->is_hurried);
 }
 
 /* Answers callers that are being killed, and barriers whose time is up. As long as others have a

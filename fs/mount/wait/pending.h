@@ -56,7 +56,7 @@ struct pending_call {
     /* A commit. */
     uint64_t expected;        /* if the command changed another inode than this one, the kernel drops that too; 0: no matter */
     int undecided;            /* an error that is not replied by done: settle may try something else; 0: none */
-    /* If not NULL, the command waits for `close-timeout`, also without a leader. This is asked once, on the
+    /* If not NULL, the command waits for `close-timeout`, also without a leader. This is asked repeatedly, on the
      * FUSE loop, when `timeout` has passed. False ends the wait. So does a stop of the member. */
     bool (*may_wait_longer)(struct fs *fs, void *data);
 };
