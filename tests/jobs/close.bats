@@ -31,13 +31,23 @@ lose_majority() { member_pause 2 && becomes leader 0 said_by 1 leader; }
 regain_majority() { member_resume 2 && wait_all_follow; }
 is_stored() { wait_until 30 file_is 2 "$T" "$1"; }
 
+dirty_files() { sed -n 's/^quorumfs_dirty_files //p' "$M1/.quorum/metrics"; }
+
+# close_waits ACTOR: its close has sent the commit. Before that it waits too, for the look into /proc.
+close_waits() {
+    local before
+    before=$(dirty_files)
+    actor_begin "$1" close 3
+    becomes 'files with unsent writes' $((before - 1)) dirty_files
+    waits "${ACTOR_PID[$1]}"
+}
+
 # begin_close ACTOR: of a new content, when it is known that there is no leader.
 begin_close() {
     "$1" open 3 "$F" wt
     "$1" write 3 new
     lose_majority
-    actor_begin "$1" close 3
-    waits "${ACTOR_PID[$1]}"
+    close_waits "$1"
 }
 
 # The close of a process that exits returns after `timeout`, which shows that this has passed.
@@ -86,8 +96,7 @@ begin_close() {
     actor_fork A B
     A write 3 new
     lose_majority
-    actor_begin A close 3
-    waits "${ACTOR_PID[A]}"
+    close_waits A
     B fails ETIMEDOUT fsync 3
     actor_begin B close 3
     waits "${ACTOR_PID[B]}"
