@@ -324,7 +324,7 @@ add_library(qfs_fs STATIC
     mount/inotify/replayer_open.c
     mount/inotify/replayer_root.c
     mount/linger/backlog.c
-    mount/linger/edge.c
+    mount/linger/fh_translate.c
     mount/linger/keeper.c
     mount/linger/linger.c
     mount/linger/raw.c

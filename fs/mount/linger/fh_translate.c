@@ -1,4 +1,4 @@
-#include "fs/mount/linger/edge.h"
+#include "fs/mount/linger/fh_translate.h"
 
 #include <errno.h>
 #include <string.h>
@@ -98,7 +98,7 @@ static void note_request(struct notebook *book, const struct fuse_in_header *h)
 }
 
 /* This has to know each operation of ops.c that gets an open file. */
-bool edge_pass(struct fs *fs, struct fuse_in_header *h)
+bool fh_translate_request(struct fs *fs, struct fuse_in_header *h)
 {
     union arguments *a = arguments_of(h);
 
