@@ -324,11 +324,11 @@ add_library(qfs_fs STATIC
     mount/inotify/replayer_open.c
     mount/inotify/replayer_root.c
     mount/linger/backlog.c
+    mount/linger/drain.c
     mount/linger/fh_translate.c
     mount/linger/keeper.c
     mount/linger/linger.c
     mount/linger/raw.c
-    mount/linger/remains.c
     mount/linger/revive.c
     mount/linger/unfinished.c
     mount/mount.c

@@ -1,4 +1,4 @@
-#include "fs/mount/linger/remains.h"
+#include "fs/mount/linger/drain.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -23,7 +23,7 @@ struct saving {
     struct fs *fs;
     int fd;
     uint64_t end;     /* of the notebook's file */
-    struct buf table; /* of struct remain */
+    struct buf table; /* of struct drain_file */
 };
 
 static int append(struct saving *s, const struct buf *bytes)
@@ -56,12 +56,12 @@ static struct fuse_attr kernel_attr(const struct store_attr *attr, uint64_t numb
 }
 
 /* Its content is the `len` bytes that were appended last. What has no attributes is lost. */
-static int add_remain(struct saving *s, const struct note *n, uint64_t number, size_t len)
+static int add_drain_file(struct saving *s, const struct note *n, uint64_t number, size_t len)
 {
-    struct remain r = {.fh = (uint64_t)(n - s->fs->notebook->notes),
-                       .node = n->node,
-                       .at = s->end - len,
-                       .len = len};
+    struct drain_file r = {.fh = (uint64_t)(n - s->fs->notebook->notes),
+                           .node = n->node,
+                           .at = s->end - len,
+                           .len = len};
     struct store_attr attr;
 
     if (attr_of(s->fs, n->node, 0, &attr))
@@ -86,7 +86,7 @@ static int save_files(struct saving *s, const struct inode *in)
         err = shown == last ? 0 : append(s, &shown->bytes);
         last = shown;
         if (!err)
-            err = add_remain(s, h->note, h->number, shown->bytes.len);
+            err = add_drain_file(s, h->note, h->number, shown->bytes.len);
     }
     return err;
 }
@@ -99,12 +99,12 @@ static int save_listing(struct saving *s, const struct note *n)
     if (!err)
         err = append(s, &entries);
     if (!err)
-        err = add_remain(s, n, n->node, entries.len);
+        err = add_drain_file(s, n, n->node, entries.len);
     buf_fini(&entries);
     return err == QE_STALE ? 0 : err;
 }
 
-void remains_save(struct fs *fs, int fd)
+void drain_save(struct fs *fs, int fd)
 {
     struct notebook *book = fs->notebook;
     struct saving s = {.fs = fs, .fd = fd, .end = sizeof *book};
@@ -115,13 +115,13 @@ void remains_save(struct fs *fs, int fd)
     for (uint32_t i = NOTE_FIRST; i < book->n_notes && !err; i++)
         if (book->notes[i].kind == NOTE_DIRECTORY)
             err = save_listing(&s, &book->notes[i]);
-    book->remains.at = s.end;
+    book->drain.at = s.end;
     if (!err)
         err = append(&s, &s.table);
     if (err)
         log_warn("linger", "files that are open end with this daemon: %s", qfs_strerror(err));
-    book->remains.n = err ? 0 : s.table.len / sizeof(struct remain);
-    book->remains.ms = (uint64_t)fs->opt->linger_ms;
+    book->drain.n = err ? 0 : s.table.len / sizeof(struct drain_file);
+    book->drain.ms = (uint64_t)fs->opt->linger_ms;
     buf_fini(&s.table);
 }
 
@@ -130,21 +130,21 @@ void remains_save(struct fs *fs, int fd)
 struct server {
     struct handover old;
     struct notebook *book;
-    struct remain *table;
+    struct drain_file *table;
     struct fuse_in_header *room; /* for one request */
 };
 
-static const struct remain *find_open(const struct server *s, uint64_t fh)
+static const struct drain_file *find_open(const struct server *s, uint64_t fh)
 {
-    for (uint64_t i = 0; i < s->book->remains.n; i++)
+    for (uint64_t i = 0; i < s->book->drain.n; i++)
         if (s->table[i].fh == fh)
             return &s->table[i];
     return NULL;
 }
 
-static const struct remain *find_node(const struct server *s, uint64_t node)
+static const struct drain_file *find_node(const struct server *s, uint64_t node)
 {
-    for (uint64_t i = 0; i < s->book->remains.n; i++)
+    for (uint64_t i = 0; i < s->book->drain.n; i++)
         if (s->table[i].node == node)
             return &s->table[i];
     return NULL;
@@ -154,7 +154,7 @@ static const struct remain *find_node(const struct server *s, uint64_t node)
 static int answer_attr(const struct server *s, const struct fuse_in_header *h)
 {
     const struct fuse_getattr_in *in = (const void *)(h + 1);
-    const struct remain *r =
+    const struct drain_file *r =
         in->getattr_flags & FUSE_GETATTR_FH ? find_open(s, in->fh) : find_node(s, h->nodeid);
 
     if (!r)
@@ -167,7 +167,7 @@ static int answer_attr(const struct server *s, const struct fuse_in_header *h)
 static int answer_read(const struct server *s, const struct fuse_in_header *h)
 {
     const struct fuse_read_in *in = (const void *)(h + 1);
-    const struct remain *r = find_open(s, in->fh);
+    const struct drain_file *r = find_open(s, in->fh);
     const size_t len = r && in->offset < r->len ? MIN(in->size, r->len - in->offset) : 0;
     char *bytes = r ? malloc(len + 1) : NULL;
     const bool is_read =
@@ -182,7 +182,7 @@ static int answer_read(const struct server *s, const struct fuse_in_header *h)
 static int answer_listing(const struct server *s, const struct fuse_in_header *h)
 {
     const struct fuse_read_in *in = (const void *)(h + 1);
-    const struct remain *r = find_open(s, in->fh);
+    const struct drain_file *r = find_open(s, in->fh);
     char *all = r ? malloc(r->len) : NULL;
     size_t begin = 0, end = 0;
 
@@ -260,7 +260,7 @@ static void server_end(struct server *s)
 static void *serve(void *data)
 {
     struct server *s = data;
-    const int64_t end_ms = clock_boottime_ns() / MS + (int64_t)s->book->remains.ms;
+    const int64_t end_ms = clock_boottime_ns() / MS + (int64_t)s->book->drain.ms;
     struct pollfd more = {.fd = s->old.device, .events = POLLIN};
     int64_t left_ms;
 
@@ -287,14 +287,14 @@ static bool server_load(struct server *s)
     s->book = notebook_map(s->old.notebook);
     if (!s->book)
         return false;
-    size = s->book->remains.n * sizeof *s->table;
+    size = s->book->drain.n * sizeof *s->table;
     s->table = malloc(size + 1);
     s->room = malloc(raw_request_size());
     return s->table && s->room &&
-           pread(s->old.notebook, s->table, size, (off_t)s->book->remains.at) == (ssize_t)size;
+           pread(s->old.notebook, s->table, size, (off_t)s->book->drain.at) == (ssize_t)size;
 }
 
-void remains_serve(const struct handover *old)
+void drain_serve(const struct handover *old)
 {
     struct server loaded = {.old = *old}, *s = server_load(&loaded) ? malloc(sizeof *s) : NULL;
     pthread_t thread;
