@@ -50,6 +50,7 @@ add_library(qfs_replica STATIC
     dir/check.c
     dir/dir.c
     dir/examine.c
+    dir/high_water.c
     dir/keys.c
     dir/log_files.c
     dir/log_io.c
@@ -59,7 +60,6 @@ add_library(qfs_replica STATIC
     dir/salvage.c
     dir/segment.c
     dir/starts.c
-    dir/witness.c
     dir/successor.c
     dir/writer.c
     fleet/blank.c

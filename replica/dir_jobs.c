@@ -11,7 +11,7 @@ static const int64_t RETRY_NS = 10 * SECOND;
 
 void dir_jobs_open(struct replica *r)
 {
-    witness_load(&r->progress.witness, r->dir.path, r->id.epoch);
+    high_water_load(&r->progress.high_water, r->dir.path, r->id.epoch);
     r->dir_jobs.keeps_old = successor_keeps_old(&r->dir);
     aside_look(r);
 }
@@ -34,8 +34,9 @@ static void work_cb(uv_work_t *work)
     struct replica *r = work->data;
     struct dir_jobs *jobs = &r->dir_jobs;
 
-    if (jobs->witness.is_unsaved && !witness_save(&jobs->witness, r->dir.path, r->id.epoch))
-        jobs->witness.is_unsaved = false;
+    if (jobs->high_water.is_unsaved &&
+        !high_water_save(&jobs->high_water, r->dir.path, r->id.epoch))
+        jobs->high_water.is_unsaved = false;
     if (jobs->drops_old)
         drop_old(r);
     if (atomic_load(&r->applier.aside))
@@ -50,8 +51,8 @@ static void done_cb(uv_work_t *work, int status)
     (void)status; /* nothing cancels a job */
     jobs->is_busy = false;
     jobs->keeps_old = jobs->keeps_old && !jobs->drops_old;
-    if (jobs->witness.is_unsaved) { /* the disk is full, which health reports */
-        r->progress.witness.is_unsaved = true;
+    if (jobs->high_water.is_unsaved) { /* the disk is full, which health reports */
+        r->progress.high_water.is_unsaved = true;
         jobs->retry_ns = clock_boottime_ns() + RETRY_NS;
     }
 }
@@ -75,17 +76,17 @@ void dir_jobs_tick(struct replica *r, int64_t now_ns)
     if (jobs->is_busy || now_ns < jobs->retry_ns)
         return;
     jobs->drops_old = jobs->keeps_old && has_taken_over(r);
-    if (!jobs->drops_old && !r->progress.witness.is_unsaved && !looks)
+    if (!jobs->drops_old && !r->progress.high_water.is_unsaved && !looks)
         return;
     jobs->looked_ns = now_ns;
-    jobs->witness = r->progress.witness;
-    r->progress.witness.is_unsaved = false;
+    jobs->high_water = r->progress.high_water;
+    r->progress.high_water.is_unsaved = false;
     jobs->work.data = r;
     jobs->is_busy = uv_queue_work(&r->loop.uv, &jobs->work, work_cb, done_cb) == 0;
 }
 
 void dir_jobs_close(struct replica *r)
 {
-    if (r->progress.witness.is_unsaved)
+    if (r->progress.high_water.is_unsaved)
         dir_jobs_tick(r, clock_boottime_ns());
 }

@@ -5,18 +5,18 @@
 
 #include <uv.h>
 
-#include "replica/dir/witness.h"
+#include "replica/dir/high_water.h"
 
 struct replica;
 
 struct dir_jobs {
     uv_work_t work;
-    bool is_busy;           /* then the worker owns all below */
-    int64_t retry_ns;       /* after a failure, no job begins before this */
-    int64_t looked_ns;      /* when the last job began */
-    bool keeps_old;         /* the files of the replaced member are there */
-    bool drops_old;         /* this job removes them */
-    struct witness witness; /* what this job saves, if it is unsaved */
+    bool is_busy;                 /* then the worker owns all below */
+    int64_t retry_ns;             /* after a failure, no job begins before this */
+    int64_t looked_ns;            /* when the last job began */
+    bool keeps_old;               /* the files of the replaced member are there */
+    bool drops_old;               /* this job removes them */
+    struct high_water high_water; /* what this job saves, if it is unsaved */
 };
 
 void dir_jobs_open(struct replica *r); /* reads what earlier starts have left */

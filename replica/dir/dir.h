@@ -10,7 +10,7 @@
  *   parent          who has fed a reader last, and whom else it has met (fleet/contacts.h)
  *   members         what a machine knows of them without its database (fleet/blank.c)
  *   seen            when a member has last heard of each reader (fleet/seen.h)
- *   witnessed       how far the other members were seen to be (witness.h)
+ *   witnessed       how far the other members were seen to be (high_water.h)
  *   next/           the directory that will take the place of this one (successor.h)
  *   replaced/       the files of the member that this one has replaced, until this one votes
  *   former-ids      the ids of the members that this one has replaced

@@ -74,9 +74,9 @@ static void forget_removed(struct replica *r)
 {
     struct progress_state *p = &r->progress;
 
-    for (unsigned i = p->witness.n; i-- > 0;)
-        if (member_table_removed(&r->members, p->witness.records[i].id))
-            witness_forget(&p->witness, i);
+    for (unsigned i = p->high_water.n; i-- > 0;)
+        if (member_table_removed(&r->members, p->high_water.records[i].id))
+            high_water_forget(&p->high_water, i);
     for (unsigned i = p->n_peers; i-- > 0;) {
         if (!member_table_removed(&r->members, p->peers[i].id))
             continue;
@@ -133,16 +133,17 @@ static void note_acknowledged(struct replica *r)
 
     for (const struct guard_server *s = servers; s < servers + n; s++)
         if (s->acknowledged)
-            witness_note(&r->progress.witness,
-                         &(struct witness_record){s->id, guard_term(&r->guard), s->acknowledged,
-                                                  least(s->acknowledged, guard_commit(&r->guard))});
+            high_water_note(
+                &r->progress.high_water,
+                &(struct high_water_mark){s->id, guard_term(&r->guard), s->acknowledged,
+                                          least(s->acknowledged, guard_commit(&r->guard))});
 }
 
 /* A leader commits only what it has stored. Its Progress would say so only with the next tick. */
 void progress_heard(struct replica *r, raft_id leader, const struct raft_append_entries *ae)
 {
-    witness_note(&r->progress.witness,
-                 &(struct witness_record){(uint32_t)leader, ae->term, 0, ae->leader_commit});
+    high_water_note(&r->progress.high_water,
+                    &(struct high_water_mark){(uint32_t)leader, ae->term, 0, ae->leader_commit});
 }
 
 /* After a crash during an install, only the database may have what the log had. */
@@ -158,8 +159,8 @@ bool progress_is_outdated(struct replica *r, uint32_t id, const Qfs__LogPosition
                           char *text, size_t size)
 {
     note_acknowledged(r);
-    return witness_is_outdated(&r->progress.witness, id, position->term, position->last, text,
-                               size);
+    return high_water_is_outdated(&r->progress.high_water, id, position->term, position->last, text,
+                                  size);
 }
 
 /* ---- The message ---- */
@@ -173,7 +174,8 @@ bool progress_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *
 
     if (m->kind_case != QFS__PEER_MESSAGE__KIND_PROGRESS)
         return false;
-    witness_note(&p->witness, &(struct witness_record){from, said->term, 0, said->committed});
+    high_water_note(&p->high_water,
+                    &(struct high_water_mark){from, said->term, 0, said->committed});
     at = find(p, from);
     if (at == GUARD_MEMBERS_MAX)
         return true;

@@ -1,7 +1,7 @@
 /* progress: what the members tell each other so that one sick machine does no harm. The message
  * Progress goes out once a second, and with the next tick when something in it has changed.
  *
- *   how far its log is on disk      an old copy is recognized by that: ../dir/witness.h
+ *   how far its log is on disk      an old copy is recognized by that: ../dir/high_water.h
  *   whether it stalls               it does not count as a reserve then: stall.h
  *   its wall clock                  the voters' median is the time: ../common/steady.h
  *
@@ -12,7 +12,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "replica/dir/witness.h"
+#include "replica/dir/high_water.h"
 #include "replica/guard/guard.h"
 #include "replica/net/peer.pb-c.h"
 #include "replica/quorum/stall.h"
@@ -27,7 +27,7 @@ struct progress_peer { /* what another member has said last */
 
 struct progress_state {
     struct stall stall;
-    struct witness witness;
+    struct high_water high_water;
     Qfs__Progress told;
     int64_t told_ns, padded_ns;
 

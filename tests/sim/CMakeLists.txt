@@ -88,7 +88,7 @@ if(QFS_FAILPOINTS)
     qfs_sim_test(without/fs.locks.no_stop -x -k -s 90229 -n 300)
     set_property(TEST sim/without/fs.locks.no_stop APPEND PROPERTY ENVIRONMENT QUORUMFS_FAILPOINTS=fs.locks.no_stop=error)
     # The same for the rules that keep one sick machine from doing harm.
-    foreach(point replica.stall.off replica.witness.off replica.replace.unchecked replica.clocks.off
+    foreach(point replica.stall.off replica.high_water.off replica.replace.unchecked replica.clocks.off
             replica.rival.unproven replica.promote.needs_all replica.clocks.heard replica.aside.off replica.sole.unasked)
         qfs_sim_test(without/${point} -x -i -s 110001 -n 50)
         set_property(TEST sim/without/${point} APPEND PROPERTY ENVIRONMENT QUORUMFS_FAILPOINTS=${point}=error)

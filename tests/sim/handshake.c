@@ -38,7 +38,7 @@ void handshake_start(struct member *m)
     unsigned voters;
 
     if (m->last_life)
-        r->progress.witness = m->last_life->progress.witness;
+        r->progress.high_water = m->last_life->progress.high_water;
     m->last_life = r;
     m->is_calling = true;
     if (guard_servers(m->guard, &voters) > 1 && voters == 1 && guard_votes(m->guard))

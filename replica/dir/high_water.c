@@ -1,4 +1,4 @@
-#include "replica/dir/witness.h"
+#include "replica/dir/high_water.h"
 
 #include <assert.h>
 #include <fcntl.h>
@@ -12,10 +12,10 @@
 #include "store/base/failpoint.h"
 #include "store/base/fds.h"
 
-enum { FILE_MAX = (WITNESS_MAX + 1) * 100 };
+enum { FILE_MAX = (HIGH_WATER_MAX + 1) * 100 };
 
 /* Returns w->n if there is no such record. */
-static unsigned find(const struct witness *w, uint32_t id)
+static unsigned find(const struct high_water *w, uint32_t id)
 {
     unsigned at = 0;
 
@@ -24,7 +24,7 @@ static unsigned find(const struct witness *w, uint32_t id)
     return at;
 }
 
-static void raise_to(struct witness *w, uint64_t *known, uint64_t seen)
+static void raise_to(struct high_water *w, uint64_t *known, uint64_t seen)
 {
     if (seen <= *known)
         return;
@@ -32,15 +32,15 @@ static void raise_to(struct witness *w, uint64_t *known, uint64_t seen)
     w->is_unsaved = true;
 }
 
-void witness_note(struct witness *w, const struct witness_record *seen)
+void high_water_note(struct high_water *w, const struct high_water_mark *seen)
 {
     const unsigned at = find(w, seen->id);
-    struct witness_record *known = w->records + at;
+    struct high_water_mark *known = w->records + at;
 
-    if (at == WITNESS_MAX)
+    if (at == HIGH_WATER_MAX)
         return;
     if (at == w->n)
-        w->records[w->n++] = (struct witness_record){.id = seen->id};
+        w->records[w->n++] = (struct high_water_mark){.id = seen->id};
     if (seen->term > known->term)
         known->acknowledged = 0;
     raise_to(w, &known->term, seen->term);
@@ -49,19 +49,19 @@ void witness_note(struct witness *w, const struct witness_record *seen)
     raise_to(w, &known->committed, seen->committed);
 }
 
-void witness_forget(struct witness *w, unsigned at)
+void high_water_forget(struct high_water *w, unsigned at)
 {
     assert(at < w->n);
     w->records[at] = w->records[--w->n];
 }
 
-bool witness_is_outdated(const struct witness *w, uint32_t id, uint64_t term, uint64_t last,
-                         char *text, size_t size)
+bool high_water_is_outdated(const struct high_water *w, uint32_t id, uint64_t term, uint64_t last,
+                            char *text, size_t size)
 {
-    const struct witness_record *known = w->records + find(w, id);
+    const struct high_water_mark *known = w->records + find(w, id);
     uint64_t had;
 
-    if (known == w->records + w->n || FAILPOINT("replica.witness.off"))
+    if (known == w->records + w->n || FAILPOINT("replica.high_water.off"))
         return false;
     had = term == known->term && known->acknowledged > known->committed ? known->acknowledged
                                                                         : known->committed;
@@ -76,25 +76,25 @@ bool witness_is_outdated(const struct witness *w, uint32_t id, uint64_t term, ui
 }
 
 /* What follows the checksum is left over from a longer content. */
-static bool parse(struct witness *w, char *text, uint64_t epoch)
+static bool parse(struct high_water *w, char *text, uint64_t epoch)
 {
     char *at = text;
 
     while (strncmp(at, "member ", strlen("member ")) == 0) {
-        struct witness_record seen = {.id = (uint32_t)strtoul(at + strlen("member "), &at, 10)};
+        struct high_water_mark seen = {.id = (uint32_t)strtoul(at + strlen("member "), &at, 10)};
 
         seen.term = strtoull(at, &at, 10);
         seen.acknowledged = strtoull(at, &at, 10);
         seen.committed = strtoull(at, &at, 10);
         at += *at == '\n';
-        witness_note(w, &seen);
+        high_water_note(w, &seen);
     }
     return strncmp(at, "crc ", strlen("crc ")) == 0 &&
            strtoul(at + strlen("crc "), NULL, 16) ==
                segment_crc32(text, (size_t)(at - text), (uint32_t)epoch);
 }
 
-void witness_load(struct witness *w, const char *dir, uint64_t epoch)
+void high_water_load(struct high_water *w, const char *dir, uint64_t epoch)
 {
     struct buf text = {0};
 
@@ -107,14 +107,14 @@ void witness_load(struct witness *w, const char *dir, uint64_t epoch)
 }
 
 /* It overwrites the file in place, because ext4 flushes a file that is truncated or renamed. */
-int witness_save(const struct witness *w, const char *dir, uint64_t epoch)
+int high_water_save(const struct high_water *w, const char *dir, uint64_t epoch)
 {
     char *path = dir_join(dir, DIR_WITNESSED);
     const int fd = path ? open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
     struct buf text = {0};
     int err = fd < 0 ? QE_IO : 0;
 
-    for (const struct witness_record *r = w->records; !err && r < w->records + w->n; r++)
+    for (const struct high_water_mark *r = w->records; !err && r < w->records + w->n; r++)
         err = buf_printf(&text, "member %" PRIu32 " %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", r->id,
                          r->term, r->acknowledged, r->committed);
     if (!err)
