@@ -71,9 +71,9 @@ add_library(qfs_replica STATIC
     fleet/reader_life.c
     fleet/recent.c
     fleet/reports.c
-    fleet/roll.c
     fleet/seen.c
     fleet/sockets.c
+    fleet/status_poll.c
     fleet/top.c
     guard/entries.c
     guard/guard.c

@@ -31,7 +31,7 @@ void fleet_close(struct replica *r)
 {
     struct fleet *f = &r->fleet;
 
-    roll_close(r);
+    status_poll_close(r);
     if (!f->open)
         return;
     f->open = false;

@@ -4,7 +4,7 @@
  *   top.c          a member: entries from libraft's log, answers from its read barrier
  *   post.c         a member: mail of readers to the leader, and the way back
  *   reports.c      what the followers of this machine have reported
- *   roll.c         a member: asks all readers how they are
+ *   status_poll.c  a member: asks all readers how they are
  *   seen.c         a member: when each reader was last heard of
  *   reader.c       a reader: entries go to its store, and its side of common/upstream.h
  *   reader_life.c  a reader: its start, its timers, its status
@@ -50,7 +50,7 @@ struct fleet_top {
     struct route *routes; /* to the readers that have sent mail; owned */
 };
 
-struct fleet_roll {
+struct fleet_status_poll {
     struct request_list waiting;   /* under fleet.lock: for the next call */
     _Atomic bool wanted;           /* there is one in that list */
     struct request_list served;    /* by the call under way */
@@ -61,7 +61,7 @@ struct fleet_roll {
     bool reports_wanted;                /* under fleet.lock: by one that waits */
     bool wants_reports;                 /* the call under way */
     struct buf reports;                 /* those that have come */
-    struct buf uses;                    /* likewise, as in replica_roll */
+    struct buf uses;                    /* likewise, as in replica_status_poll */
     bool is_cut;                        /* likewise */
     uint32_t silent[STORE_MEMBERS_MAX]; /* the members whose reports have not */
     size_t n_silent;
@@ -121,7 +121,7 @@ struct fleet {
     int64_t judged_ns;        /* when all keys were last looked at */
     char said[200];           /* why the last connection to a parent failed */
     struct fleet_top top;
-    struct fleet_roll roll;
+    struct fleet_status_poll status_poll;
     struct seen_readers seen;
     struct fleet_reader reader;
 
@@ -165,7 +165,7 @@ void sockets_address(void *data, struct relay_link *l, char *out, size_t size);
 void sockets_tick(struct replica *r, int64_t now_ns);
 void sockets_cut_removed(struct replica *r);
 
-/* ---- top.c, post.c, roll.c ---- */
+/* ---- top.c, post.c, status_poll.c ---- */
 
 void top_open(struct replica *r);
 void top_step(struct replica *r);
@@ -182,12 +182,12 @@ int post_send(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const v
               size_t len);
 void post_fini(struct replica *r);
 
-void roll_step(struct replica *r, int64_t now_ns);
-void roll_take(struct replica *r, const Qfs__Mail *mail, const Qfs__Presence *presence);
-void roll_answer_member(struct replica *r, const Qfs__RollCall *call);
-void roll_take_member(struct replica *r, uint32_t from, const Qfs__Presence *presence,
-                      struct store_bytes tokens);
-void roll_close(struct replica *r);
+void status_poll_step(struct replica *r, int64_t now_ns);
+void status_poll_take(struct replica *r, const Qfs__Mail *mail, const Qfs__Presence *presence);
+void status_poll_answer_member(struct replica *r, const Qfs__StatusPoll *call);
+void status_poll_take_member(struct replica *r, uint32_t from, const Qfs__Presence *presence,
+                             struct store_bytes tokens);
+void status_poll_close(struct replica *r);
 void reports_load(struct replica *r);
 void reports_save(struct replica *r);
 void reports_fini(struct replica *r);

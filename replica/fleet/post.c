@@ -91,7 +91,7 @@ static void open_mail(struct replica *r, uint32_t top, const Qfs__Mail *mail, co
     if (!m)
         return;
     if (m->kind_case == QFS__PEER_MESSAGE__KIND_PRESENCE)
-        roll_take(r, mail, m->presence);
+        status_poll_take(r, mail, m->presence);
     else if (note_route(r, top, mail) &&
              !copy_message(r, &(struct copy_asker){.member = mail->path[0]}, m) &&
              (!(kinds & STORE_INVITE_READ_ONLY) || only_asks(m)) &&

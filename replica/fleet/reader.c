@@ -231,7 +231,7 @@ static void take_mail(void *data, const Qfs__Mail *mail, const void *payload, si
     qfs__peer_message__free_unpacked(m, NULL);
 }
 
-static void called(void *data, const Qfs__RollCall *call)
+static void called(void *data, const Qfs__StatusPoll *call)
 {
     Qfs__Presence presence = QFS__PRESENCE__INIT;
     char release[] = QFS_VERSION, warning[160];

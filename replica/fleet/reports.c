@@ -1,5 +1,5 @@
 /* What the followers of this machine have last said of themselves. It leaves the machine as a part
- * of its answer to a roll call. After a restart they all count as lost, until they report again.
+ * of its answer to a status poll. After a restart they all count as lost, until they report again.
  * Any thread. */
 #include <inttypes.h>
 #include <stdlib.h>

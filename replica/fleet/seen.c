@@ -256,14 +256,14 @@ static void count_missing(struct replica *r, int64_t now_ns, int64_t period)
 
 static void call(struct replica *r, int64_t now_ns, int64_t period)
 {
-    Qfs__RollCall m = QFS__ROLL_CALL__INIT;
+    Qfs__StatusPoll m = QFS__STATUS_POLL__INIT;
 
     count_missing(r, now_ns, period);
     follow_table(r);
     r->fleet.seen.called_ns = now_ns;
     m.member = r->id.member_id;
-    top_tell_members(r, MESSAGE(ROLL_CALL, roll_call, &m));
-    relay_roll_call(&r->fleet.relay, &m);
+    top_tell_members(r, MESSAGE(STATUS_POLL, status_poll, &m));
+    relay_status_poll(&r->fleet.relay, &m);
 }
 
 /* ---- Forgetting ---- */

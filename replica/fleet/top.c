@@ -149,12 +149,12 @@ bool top_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m,
     case QFS__PEER_MESSAGE__KIND_REPORT:
         take_report(r, from, m->report);
         return true;
-    case QFS__PEER_MESSAGE__KIND_ROLL_CALL:
-        relay_roll_call(&r->fleet.relay, m->roll_call);
-        roll_answer_member(r, m->roll_call);
+    case QFS__PEER_MESSAGE__KIND_STATUS_POLL:
+        relay_status_poll(&r->fleet.relay, m->status_poll);
+        status_poll_answer_member(r, m->status_poll);
         return true;
     case QFS__PEER_MESSAGE__KIND_PRESENCE:
-        roll_take_member(r, from, m->presence, (struct store_bytes){payload, len});
+        status_poll_take_member(r, from, m->presence, (struct store_bytes){payload, len});
         return true;
     default:
         return false;
@@ -183,8 +183,8 @@ void top_step(struct replica *r)
     if (has_more && f->relay.n_seated > 0)
         fleet_feed_soon(r);
     end_barrier(r);
-    if (atomic_load(&f->roll.wanted))
-        roll_step(r, clock_boottime_ns());
+    if (atomic_load(&f->status_poll.wanted))
+        status_poll_step(r, clock_boottime_ns());
 }
 
 /* A reader that fetches a copy needs the entries that are written meanwhile. */
@@ -219,8 +219,8 @@ void top_beat(struct replica *r, int64_t now_ns)
         seen_beat(r, now_ns);
         warn_of_crowd(r);
     }
-    if (!f->open ||
-        (atomic_load(&r->readers.count) == 0 && f->shown.fed == 0 && !f->links && !f->roll.list)) {
+    if (!f->open || (atomic_load(&r->readers.count) == 0 && f->shown.fed == 0 && !f->links &&
+                     !f->status_poll.list)) {
         r->guard.readers_bytes = 0;
         return;
     }
@@ -230,7 +230,7 @@ void top_beat(struct replica *r, int64_t now_ns)
     sockets_tick(r, now_ns);
     top_step(r);
     relay_tick(&f->relay);
-    roll_step(r, now_ns);
+    status_poll_step(r, now_ns);
     sum_up(r, now_ns);
 }
 

@@ -60,12 +60,12 @@ void relay_mail_down(struct relay *n, const Qfs__Mail *mail, const void *payload
             (void)post(n, c->link, down, payload, len);
 }
 
-void relay_roll_call(struct relay *n, const Qfs__RollCall *call)
+void relay_status_poll(struct relay *n, const Qfs__StatusPoll *call)
 {
-    Qfs__RollCall copy = *call;
+    Qfs__StatusPoll copy = *call;
     const struct relay_child *c;
 
     DL_FOREACH(n->children, c)
         if (c->seated)
-            relay__send(n, c->link, MESSAGE(ROLL_CALL, roll_call, &copy));
+            relay__send(n, c->link, MESSAGE(STATUS_POLL, status_poll, &copy));
 }

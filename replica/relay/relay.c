@@ -67,9 +67,9 @@ static void message_of_parent(struct relay *n, const Qfs__PeerMessage *m, const 
     case QFS__PEER_MESSAGE__KIND_MAIL:
         relay_mail_down(n, m->mail, payload, len);
         break;
-    case QFS__PEER_MESSAGE__KIND_ROLL_CALL:
-        relay_roll_call(n, m->roll_call);
-        n->host->called(n->data, m->roll_call);
+    case QFS__PEER_MESSAGE__KIND_STATUS_POLL:
+        relay_status_poll(n, m->status_poll);
+        n->host->called(n->data, m->status_poll);
         break;
     default: /* of a later release */
         break;

@@ -103,7 +103,7 @@ struct relay_host {
     /* The database has to be replaced by a member's that has applied `needed`. With `astray` ours
      * is wrong, however far it is. relay_installed follows. */
     void (*needs_copy)(void *data, uint64_t needed, bool astray);
-    void (*called)(void *data, const Qfs__RollCall *call);
+    void (*called)(void *data, const Qfs__StatusPoll *call);
 };
 
 struct relay_asker {  /* a child, or the node itself; the numbers are the asker's, 0: none */
@@ -263,7 +263,7 @@ void relay_sum_add(struct relay_sum *to, const struct relay_sum *more);
 void relay_sum(const struct relay *n, struct relay_sum *out); /* of all below this node */
 /* Mail may be lost. Its `path` names the child that gets it last, and the receiver first. */
 void relay_mail_down(struct relay *n, const Qfs__Mail *mail, const void *payload, size_t len);
-void relay_roll_call(struct relay *n, const Qfs__RollCall *call);
+void relay_status_poll(struct relay *n, const Qfs__StatusPoll *call);
 
 /* ---- A top ---- */
 

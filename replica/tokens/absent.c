@@ -1,8 +1,8 @@
 /* The followers with a token that this member has served, and that are departed or lost (life.h).
  * They are kept for a day, in DIR/followers. Those that an expiry has cut off stay for longer.
  *
- * A lost follower may just have gone to another member. So a member that has lost one makes roll
- * calls, and forgets those that others know better. A departed one is kept for such a member. */
+ * A lost follower may just have gone to another member. So a member that has lost one makes status
+ * polls, and forgets those that others know better. A departed one is kept for such a member. */
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -24,7 +24,7 @@ enum {
     KEY_SIZE = TOKEN_NAME_MAX + 3 * REPLICA_REPORT_MAX
 };
 
-static const int64_t FIRST_ROLL_NS = 5 * SECOND, NEXT_ROLL_NS = 30 * SECOND;
+static const int64_t FIRST_POLL_NS = 5 * SECOND, NEXT_POLL_NS = 30 * SECOND;
 
 struct absent {
     UT_hash_handle hh; /* the key is "TOKEN\tNAME", the beginning of `text` */
@@ -128,7 +128,7 @@ void absent_load(struct token_server *ts)
     for (char *line; (line = strsep(&rest, "\n")) && rest;)
         (void)add(ts, line);
     ts->has_new_followers = false;
-    ts->roll_ns = ts->absent ? clock_boottime_ns() + FIRST_ROLL_NS : 0;
+    ts->status_poll_ns = ts->absent ? clock_boottime_ns() + FIRST_POLL_NS : 0;
     buf_fini(&text);
 }
 
@@ -168,7 +168,7 @@ void absent_fini(struct token_server *ts)
 /* The connection that a follower has left may end after it has departed by a new one. */
 void absent_note(struct token_server *ts, struct visitor *v, enum follower_life life)
 {
-    const int64_t due_ns = clock_boottime_ns() + FIRST_ROLL_NS;
+    const int64_t due_ns = clock_boottime_ns() + FIRST_POLL_NS;
     struct buf key = {0}, line = {0};
     const struct absent *known;
 
@@ -182,8 +182,8 @@ void absent_note(struct token_server *ts, struct visitor *v, enum follower_life 
     qfp__call__free_unpacked(v->report, NULL);
     v->report = NULL;
     pthread_mutex_unlock(&ts->lock);
-    if (!ts->roll_ns || (ts->roll_ns > due_ns && ts->roll_ns != INT64_MAX))
-        ts->roll_ns = due_ns;
+    if (!ts->status_poll_ns || (ts->status_poll_ns > due_ns && ts->status_poll_ns != INT64_MAX))
+        ts->status_poll_ns = due_ns;
     buf_fini(&key);
     buf_fini(&line);
 }
@@ -263,17 +263,19 @@ static void take_row(struct token_server *ts, char *row)
     pthread_mutex_unlock(&ts->lock);
 }
 
-static void roll_answered(struct token_server_request *req)
+static void status_poll_answered(struct token_server_request *req)
 {
     struct token_server *ts = req->token_server;
-    char *rest = !req->err && *buf_cstr(&ts->roll.reports) ? (char *)ts->roll.reports.data : NULL;
+    char *rest = !req->err && *buf_cstr(&ts->status_poll.reports)
+                     ? (char *)ts->status_poll.reports.data
+                     : NULL;
 
     while (rest)
         take_row(ts, strsep(&rest, "\n"));
-    buf_fini(&ts->roll.reports);
-    buf_fini(&ts->roll.uses);
-    free(ts->roll.list);
-    ts->roll_ns = clock_boottime_ns() + NEXT_ROLL_NS;
+    buf_fini(&ts->status_poll.reports);
+    buf_fini(&ts->status_poll.uses);
+    free(ts->status_poll.list);
+    ts->status_poll_ns = clock_boottime_ns() + NEXT_POLL_NS;
 }
 
 /* Drops the old departed ones. `lost` gets the key of each lost one, with a NUL. */
@@ -339,16 +341,17 @@ void absent_tend(struct token_server *ts, int64_t now_ns)
         absent_save(ts);
         ts->save_ns = now_ns + SECOND + REST * (clock_boottime_ns() - now_ns);
     }
-    if (!ts->roll_ns || now_ns < ts->roll_ns)
+    if (!ts->status_poll_ns || now_ns < ts->status_poll_ns)
         return;
     expire(ts, &lost);
     for (size_t at = 0; at < lost.len; at += strlen((char *)lost.data + at) + 1)
         tend_lost(ts, (char *)lost.data + at);
-    ts->roll_ns = lost.len ? INT64_MAX : 0;
+    ts->status_poll_ns = lost.len ? INT64_MAX : 0;
     if (lost.len) {
-        ts->roll = (struct replica_roll){
-            .req = *token_server_expect(ts, &ts->roll_done, roll_answered), .wants_reports = true};
-        ts->roll_call(ts->r, &ts->roll);
+        ts->status_poll = (struct replica_status_poll){
+            .req = *token_server_expect(ts, &ts->status_poll_done, status_poll_answered),
+            .wants_reports = true};
+        ts->poll_status(ts->r, &ts->status_poll);
     }
     buf_fini(&lost);
 }

@@ -125,11 +125,11 @@ struct token_server {
     bool wants_round; /* somebody waits for a welcome */
     struct pool workers;
     struct job *waiting;
-    size_t uploads, replies;  /* bytes of all jobs */
-    struct replica_roll roll; /* by which absent.c asks the other members */
-    token_server_roll_call_fn *roll_call;
-    struct token_server_request roll_done;
-    int64_t roll_ns; /* when that is due; 0: never; INT64_MAX: it is under way */
+    size_t uploads, replies;                /* bytes of all jobs */
+    struct replica_status_poll status_poll; /* by which absent.c asks the other members */
+    token_server_status_poll_fn *poll_status;
+    struct token_server_request status_poll_done;
+    int64_t status_poll_ns; /* when that is due; 0: never; INT64_MAX: it is under way */
     int64_t save_ns;
 
     int64_t audited_rev, audit_ns;

@@ -1,4 +1,4 @@
-/* What a member tells a roll call of its visitors: their reports, and when each token was last
+/* What a member tells a status poll of its visitors: their reports, and when each token was last
  * used. The latter outlasts a restart in DIR/parts-seen. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,7 +19,7 @@ struct use {
     UT_hash_handle hh;
     char name[TOKEN_NAME_MAX + 1];
     int64_t time_s;
-    unsigned n_visitors, n_old;      /* counted for each roll call */
+    unsigned n_visitors, n_old;      /* counted for each status poll */
     int64_t old_used_s, old_until_s; /* the last use of an old secret, and its expiry; not saved */
     size_t n_directories; /* that its announcements have made since they were last counted */
 };

@@ -171,7 +171,7 @@ static void *run(void *data)
 
 /* ---- Life ---- */
 
-int token_server_new(struct replica *r, token_server_roll_call_fn *roll_call,
+int token_server_new(struct replica *r, token_server_status_poll_fn *poll_status,
                      struct token_server **out)
 {
     struct token_server *ts = calloc(1, sizeof *ts);
@@ -179,7 +179,7 @@ int token_server_new(struct replica *r, token_server_roll_call_fn *roll_call,
     if (!ts)
         return QE_NOMEM;
     ts->r = r;
-    ts->roll_call = roll_call;
+    ts->poll_status = poll_status;
     ts->poll_fd = ts->shake_fd = ts->wake_fd = -1;
     pthread_mutex_init(&ts->lock, NULL);
     cond_init(&ts->workers.has_work);

@@ -10,12 +10,12 @@
 struct replica;
 struct token_server;
 
-struct replica_roll;
-typedef void token_server_roll_call_fn(struct replica *r, struct replica_roll *roll);
+struct replica_status_poll;
+typedef void token_server_status_poll_fn(struct replica *r, struct replica_status_poll *poll);
 
-/* 0 or QE_NOMEM. The thread starts later. `roll_call` asks the other members for their followers.
+/* 0 or QE_NOMEM. The thread starts later. `poll_status` asks the other members for their followers.
  */
-int token_server_new(struct replica *r, token_server_roll_call_fn *roll_call,
+int token_server_new(struct replica *r, token_server_status_poll_fn *poll_status,
                      struct token_server **out);
 /* Ends the thread, after the member has answered all requests. NULL is fine. */
 void token_server_free(struct token_server *ts);
@@ -30,7 +30,7 @@ void token_server_count(struct token_server *ts,
 /* Raft loop. */
 void token_server_take(struct replica *r,
                        int fd); /* a socket whose first byte was LISTEN_PART_BYTE */
-/* Appends lines for a roll call: README.md. 0 or QE_NOMEM. */
+/* Appends lines for a status poll: README.md. 0 or QE_NOMEM. */
 int token_server_tell(struct replica *r, struct buf *out);
 
 /* Any thread, before the member refuses all requests. */

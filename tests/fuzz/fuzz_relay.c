@@ -170,7 +170,7 @@ static void needs_copy(void *data, uint64_t needed, bool astray)
     must(at.node.parent.link && at.node.parent.is_member);
 }
 
-static void called(void *data, const Qfs__RollCall *call)
+static void called(void *data, const Qfs__StatusPoll *call)
 {
     (void)data, (void)call;
 }
@@ -309,7 +309,7 @@ size_t fuzz_seed(size_t i, uint8_t *out, size_t max)
     SAY(PARENT, BARRIER_ANSWER, BarrierAnswer, barrier_answer, 0, .id = 2,
         .index = i == 2 ? 4 : 14);
     SAY(PARENT, MAIL, Mail, mail, 2, .n_path = i % 2, .path = path, .down = true);
-    SAY(PARENT, ROLL_CALL, RollCall, roll_call, 0, .member = 1, .number = 1);
+    SAY(PARENT, STATUS_POLL, StatusPoll, status_poll, 0, .member = 1, .number = 1);
     if (i == 3 || i == 4)
         SAY(PARENT, UNFIT, Unfit, unfit, 0, .needed = 20, .astray = true);
     if (i == 5)

@@ -21,7 +21,7 @@ struct listed_readers {
 
 /* Whether the mount is that of a reader. */
 bool readers_is_this_one(struct client *c);
-/* Makes a roll call, which takes up to a second. With `word`, it keeps only the readers that have
+/* Makes a status poll, which takes up to a second. With `word`, it keeps only the readers that have
  * this id or name. 0 or an errno. */
 int readers_list(struct client *c, const char *word, struct listed_readers *out);
 /* The same error as a sentence. */

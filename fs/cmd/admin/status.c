@@ -37,7 +37,7 @@ struct report {
     struct json_object *status; /* of status.json; an older mount has fewer fields */
     const char *problems;       /* a line for each */
     struct listed_members members;
-    bool called; /* there was a roll call */
+    bool called; /* there was a status poll */
     struct listed_readers readers;
     bool lists_locks;
     struct listed_holders holders;
@@ -150,8 +150,8 @@ static void print_place(const struct report *r)
     putchar('\n');
 }
 
-/* Only a roll call tells which tokens are in use, and only root may make one. It is left out while
- * members may be slow to answer. */
+/* Only a status poll tells which tokens are in use, and only root may make one. It is left out
+ * while members may be slow to answer. */
 static void print_expiries(struct client *c, const struct report *r)
 {
     enum { SHOWN_MAX = 5 };
@@ -285,7 +285,7 @@ static const char *why_unread(int error)
     return error == ESRCH ? client_strerror(error) : strerror(error);
 }
 
-/* Makes the roll call, if an option asks for it. Returns NULL, or why it has failed. */
+/* Makes the status poll, if an option asks for it. Returns NULL, or why it has failed. */
 static const char *call_readers(struct client *c, struct report *r)
 {
     const char *word = c->option[CLIENT_READER];

@@ -1,5 +1,5 @@
 /* The file .quorum/followers. A write is the report of one follower on this machine. A read is a
- * roll call that collects the reports of all machines (readers.c). */
+ * status poll that collects the reports of all machines (readers.c). */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* The files readers, followers and parts of .quorum.
  *
- * Opening one for reading makes a roll call: all readers are asked how they are. The OPEN
+ * Opening one for reading makes a status poll: all readers are asked how they are. The OPEN
  * waits for that, and the loop does not. A stat asks nobody, so it tells the size 0. */
 #include <ctype.h>
 #include <inttypes.h>
@@ -11,8 +11,8 @@
 #include "fs/mount/wait/pending.h"
 
 struct call {
-    enum roll_file file;
-    struct replica_roll roll;
+    enum status_poll_file file;
+    struct replica_status_poll poll;
     struct pending *pending;
     fuse_ino_t node;
     struct fuse_file_info fi;
@@ -26,7 +26,7 @@ static void call_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uin
 
     (void)rev, (void)ino;
     if (req && !err)
-        err = control__print_roll(SERVICE_OF(fs), call->file, &call->roll, &text);
+        err = control__print_status_poll(SERVICE_OF(fs), call->file, &call->poll, &text);
     if (req && !err) {
         control__reply_text(req, call->node, &call->fi, &text);
     } else {
@@ -34,7 +34,7 @@ static void call_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uin
         if (req)
             fuse_reply_err(req, fs_errno(err));
     }
-    control__free_roll(&call->roll);
+    control__free_status_poll(&call->poll);
     free(call);
 }
 
@@ -46,8 +46,8 @@ static void call_answered(struct replica_request *request, int err, int64_t rev,
     pending_finish(call->pending, err, rev, ino);
 }
 
-static void open_roll(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi,
-                      enum roll_file file)
+static void open_status_poll(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi,
+                             enum status_poll_file file)
 {
     static const char *const names[] = {"readers", "followers", "parts"};
     struct fs *fs = fs_of(req);
@@ -65,28 +65,28 @@ static void open_roll(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi
         fuse_reply_err(req, fs_errno(err ? err : QE_NOMEM));
         return;
     }
-    *call = (struct call){.roll.req = {.data = call, .cb = call_answered}, .node = node, .fi = *fi};
+    *call = (struct call){.poll.req = {.data = call, .cb = call_answered}, .node = node, .fi = *fi};
     call->file = file;
-    call->roll.wants_reports = file != ROLL_READERS;
+    call->poll.wants_reports = file != STATUS_POLL_READERS;
     pending =
         pending_wait(fs, &(struct pending_call){.req = req, .settle = call_settle, .data = call});
     if (!pending)
         return;
     call->pending = pending;
-    replica_roll_call(fs->replica, &call->roll);
+    replica_poll_status(fs->replica, &call->poll);
 }
 
 void control__open_readers(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
-    open_roll(req, node, fi, ROLL_READERS);
+    open_status_poll(req, node, fi, STATUS_POLL_READERS);
 }
 
 void control__open_followers(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
-    open_roll(req, node, fi, ROLL_FOLLOWERS);
+    open_status_poll(req, node, fi, STATUS_POLL_FOLLOWERS);
 }
 
 void control__open_tokens(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
-    open_roll(req, node, fi, ROLL_TOKENS);
+    open_status_poll(req, node, fi, STATUS_POLL_TOKENS);
 }

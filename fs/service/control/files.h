@@ -79,19 +79,20 @@ int control__read_readers_seen(const struct service *sv, const char *child, stru
 int control__command_readers(const struct service *sv, const char *child, const char *line,
                              struct control_command *cmd, struct buf *why);
 
-enum roll_file { ROLL_READERS, ROLL_FOLLOWERS, ROLL_TOKENS };
+enum status_poll_file { STATUS_POLL_READERS, STATUS_POLL_FOLLOWERS, STATUS_POLL_TOKENS };
 
-/* Makes the content of that file from an answered roll call. */
-int control__print_roll(const struct service *sv, enum roll_file file, struct replica_roll *roll,
-                        struct buf *out);
-void control__free_roll(struct replica_roll *roll);
+/* Makes the content of that file from an answered status poll. */
+int control__print_status_poll(const struct service *sv, enum status_poll_file file,
+                               struct replica_status_poll *poll, struct buf *out);
+void control__free_status_poll(struct replica_status_poll *poll);
 /* 0 on a member. On a reader QE_PERM, with a sentence. */
 int control__members_only(const struct service *sv, struct buf *why);
 
 /* ---- tokens.c ---- */
 
 int control__read_members_line(const struct service *sv, const char *child, struct buf *out);
-int control__print_tokens(const struct service *sv, struct replica_roll *roll, struct buf *out);
+int control__print_tokens(const struct service *sv, struct replica_status_poll *poll,
+                          struct buf *out);
 int control__command_tokens(const struct service *sv, const char *child, const char *line,
                             struct control_command *cmd, struct buf *why);
 

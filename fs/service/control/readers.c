@@ -34,25 +34,26 @@ static int append_reader(struct buf *out, struct replica_presence *p)
     return err ? err : control__append_line(out, *p->warning ? " " : "", p->warning);
 }
 
-int control__print_roll(const struct service *sv, enum roll_file file, struct replica_roll *roll,
-                        struct buf *out)
+int control__print_status_poll(const struct service *sv, enum status_poll_file file,
+                               struct replica_status_poll *poll, struct buf *out)
 {
     int err = 0;
 
-    if (file == ROLL_TOKENS)
-        return control__print_tokens(sv, roll, out);
-    if (file == ROLL_FOLLOWERS) /* a follower that refuses may be among those that are missing */
-        return roll->is_cut ? QE_FBIG : buf_append(out, roll->reports.data, roll->reports.len);
-    for (size_t i = 0; !err && i < roll->n; i++)
-        err = append_reader(out, &roll->list[i]);
+    if (file == STATUS_POLL_TOKENS)
+        return control__print_tokens(sv, poll, out);
+    if (file ==
+        STATUS_POLL_FOLLOWERS) /* a follower that refuses may be among those that are missing */
+        return poll->is_cut ? QE_FBIG : buf_append(out, poll->reports.data, poll->reports.len);
+    for (size_t i = 0; !err && i < poll->n; i++)
+        err = append_reader(out, &poll->list[i]);
     return err;
 }
 
-void control__free_roll(struct replica_roll *roll)
+void control__free_status_poll(struct replica_status_poll *poll)
 {
-    buf_fini(&roll->reports);
-    buf_fini(&roll->uses);
-    free(roll->list);
+    buf_fini(&poll->reports);
+    buf_fini(&poll->uses);
+    free(poll->list);
 }
 
 /* ---- readers-seen ---- */

@@ -127,7 +127,8 @@ static int append_listed(const struct service *sv, const struct listed *x, struc
     return err == QE_NOENT ? 0 : err ? err : buf_append(out, "\n", 1);
 }
 
-int control__print_tokens(const struct service *sv, struct replica_roll *roll, struct buf *out)
+int control__print_tokens(const struct service *sv, struct replica_status_poll *poll,
+                          struct buf *out)
 {
     struct listing l = {0};
     struct store_attr dir;
@@ -138,7 +139,7 @@ int control__print_tokens(const struct service *sv, struct replica_roll *roll, s
         return err == QE_NOENT ? 0 : err;
     err = store_list(sv->reader, STORE_HEAD, dir.ino, NULL, 0, note_name, &l);
     err = err ? err : l.err;
-    add_uses(l.all, &roll->uses);
+    add_uses(l.all, &poll->uses);
     x = l.all;
     HASH_CLEAR(hh, l.all);
     for (struct listed *next; x; x = next) {

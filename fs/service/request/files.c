@@ -21,36 +21,36 @@ struct file {
     const char *child;
 };
 
-static int call_roll(struct request *r, enum roll_file file)
+static int poll_status(struct request *r, enum status_poll_file file)
 {
     struct answer answer;
-    struct replica_roll roll = {.wants_reports = file != ROLL_READERS};
+    struct replica_status_poll poll = {.wants_reports = file != STATUS_POLL_READERS};
     int err = control__members_only(&r->sv, &r->why);
 
     if (err)
         return err;
-    roll.req = answer_expect(&answer);
-    replica_roll_call(r->sv.replica, &roll);
+    poll.req = answer_expect(&answer);
+    replica_poll_status(r->sv.replica, &poll);
     err = answer_wait(&answer);
     if (!err)
-        err = control__print_roll(&r->sv, file, &roll, &r->content);
-    control__free_roll(&roll);
+        err = control__print_status_poll(&r->sv, file, &poll, &r->content);
+    control__free_status_poll(&poll);
     return err;
 }
 
 static int read_readers(struct request *r)
 {
-    return call_roll(r, ROLL_READERS);
+    return poll_status(r, STATUS_POLL_READERS);
 }
 
 static int read_followers(struct request *r)
 {
-    return call_roll(r, ROLL_FOLLOWERS);
+    return poll_status(r, STATUS_POLL_FOLLOWERS);
 }
 
 static int read_tokens(struct request *r)
 {
-    return call_roll(r, ROLL_TOKENS);
+    return poll_status(r, STATUS_POLL_TOKENS);
 }
 
 static int read_holders(struct request *r)

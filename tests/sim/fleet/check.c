@@ -233,7 +233,7 @@ static void check_sums(void)
 /* The last entry has no commands, as after an election. */
 void await_all_well(void)
 {
-    const Qfs__RollCall call = QFS__ROLL_CALL__INIT;
+    const Qfs__StatusPoll call = QFS__STATUS_POLL__INIT;
 
     await_placed(20 * SECOND);
     world.cluster.put_every = world.read_every = 0;
@@ -250,7 +250,7 @@ void await_all_well(void)
     }
     EACH_TOP(n)
         if (n->runs)
-            relay_roll_call(&n->relay, &call);
+            relay_status_poll(&n->relay, &call);
     await(lacks_mail, 0, 2 * SECOND, "has no answer to its letter, or was not called once,");
     await(lacks_answer, 0, 5 * SECOND, "still waits with a read");
     await(lacks_state, world.cluster.commit, SECOND, "has not the state of the cluster");

@@ -89,7 +89,7 @@ static void take_mail(void *data, const Qfs__Mail *mail, const void *payload, si
     world.count.letters++;
 }
 
-static void called(void *data, const Qfs__RollCall *call)
+static void called(void *data, const Qfs__StatusPoll *call)
 {
     (void)call;
     ((struct node *)data)->reader.called++;
