@@ -66,11 +66,11 @@ add_library(qfs_replica STATIC
     fleet/contacts.c
     fleet/fleet.c
     fleet/port.c
-    fleet/post.c
     fleet/reader.c
     fleet/reader_life.c
     fleet/recent.c
     fleet/reports.c
+    fleet/routing.c
     fleet/seen.c
     fleet/sockets.c
     fleet/status_poll.c

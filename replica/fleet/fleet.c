@@ -42,7 +42,7 @@ void fleet_close(struct replica *r)
 
 void fleet_fini(struct replica *r)
 {
-    post_fini(r);
+    routing_fini(r);
     reports_fini(r);
     seen_fini(r);
     recent_close(&r->fleet.reader.recent);

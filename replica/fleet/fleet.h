@@ -2,7 +2,7 @@
  *
  *   sockets.c      connections between a parent and its children, and who is let in
  *   top.c          a member: entries from libraft's log, answers from its read barrier
- *   post.c         a member: mail of readers to the leader, and the way back
+ *   routing.c      a member: mail of readers to the leader, and the way back
  *   reports.c      what the followers of this machine have reported
  *   status_poll.c  a member: asks all readers how they are
  *   seen.c         a member: when each reader was last heard of
@@ -165,7 +165,7 @@ void sockets_address(void *data, struct relay_link *l, char *out, size_t size);
 void sockets_tick(struct replica *r, int64_t now_ns);
 void sockets_cut_removed(struct replica *r);
 
-/* ---- top.c, post.c, status_poll.c ---- */
+/* ---- top.c, routing.c, status_poll.c ---- */
 
 void top_open(struct replica *r);
 void top_step(struct replica *r);
@@ -174,13 +174,13 @@ bool top_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m,
                  const uint8_t *payload, size_t len); /* of a member. False: not ours */
 void top_tell_members(struct replica *r, const Qfs__PeerMessage *m);
 
-void post_of_child(void *data, const Qfs__Mail *mail, const void *payload, size_t len);
-void post_of_member(struct replica *r, uint32_t from, const Qfs__Mail *mail, const void *payload,
-                    size_t len);
+void routing_from_child(void *data, const Qfs__Mail *mail, const void *payload, size_t len);
+void routing_from_member(struct replica *r, uint32_t from, const Qfs__Mail *mail,
+                         const void *payload, size_t len);
 /* As peer_send, to a member or to a reader that has sent mail. */
-int post_send(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const void *payload,
-              size_t len);
-void post_fini(struct replica *r);
+int routing_send(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const void *payload,
+                 size_t len);
+void routing_fini(struct replica *r);
 
 void status_poll_step(struct replica *r, int64_t now_ns);
 void status_poll_take(struct replica *r, const Qfs__Mail *mail, const Qfs__Presence *presence);

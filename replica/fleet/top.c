@@ -144,7 +144,7 @@ bool top_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m,
 {
     switch (m->kind_case) {
     case QFS__PEER_MESSAGE__KIND_MAIL:
-        post_of_member(r, from, m->mail, payload, len);
+        routing_from_member(r, from, m->mail, payload, len);
         return true;
     case QFS__PEER_MESSAGE__KIND_REPORT:
         take_report(r, from, m->report);
@@ -244,7 +244,7 @@ void top_open(struct replica *r)
                                            .applied = fleet_applied,
                                            .removes = fleet_removes,
                                            .is_removed = fleet_is_removed,
-                                           .mail = post_of_child,
+                                           .mail = routing_from_child,
                                            .ask = ask};
     struct fleet *f = &r->fleet;
 

@@ -47,7 +47,7 @@ static bool note_route(struct replica *r, uint32_t top, const Qfs__Mail *mail)
     return true;
 }
 
-void post_fini(struct replica *r)
+void routing_fini(struct replica *r)
 {
     struct route *route = r->fleet.top.routes, *next;
 
@@ -110,7 +110,7 @@ static bool has_room(struct replica *r, uint32_t member)
     return state.queued_bytes < QUEUE_BYTES;
 }
 
-void post_of_child(void *data, const Qfs__Mail *mail, const void *payload, size_t len)
+void routing_from_child(void *data, const Qfs__Mail *mail, const void *payload, size_t len)
 {
     struct replica *r = data;
     Qfs__Mail copy = *mail;
@@ -121,8 +121,8 @@ void post_of_child(void *data, const Qfs__Mail *mail, const void *payload, size_
         (void)peer_send(r->network.peers, mail->member, MESSAGE(MAIL, mail, &copy), payload, len);
 }
 
-void post_of_member(struct replica *r, uint32_t from, const Qfs__Mail *mail, const void *payload,
-                    size_t len)
+void routing_from_member(struct replica *r, uint32_t from, const Qfs__Mail *mail,
+                         const void *payload, size_t len)
 {
     if (mail->down)
         relay_mail_down(&r->fleet.relay, mail, payload, len);
@@ -130,8 +130,8 @@ void post_of_member(struct replica *r, uint32_t from, const Qfs__Mail *mail, con
         open_mail(r, from, mail, payload, len);
 }
 
-int post_send(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const void *payload,
-              size_t len)
+int routing_send(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const void *payload,
+                 size_t len)
 {
     struct route *route = find(r, to);
     Qfs__Mail mail = QFS__MAIL__INIT;
