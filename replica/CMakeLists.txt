@@ -150,6 +150,7 @@ add_library(qfs_replica STATIC
     tokens/answer.c
     tokens/audit.c
     tokens/caller.c
+    tokens/connection.c
     tokens/copy.c
     tokens/active_token.c
     tokens/job.c
@@ -166,7 +167,6 @@ add_library(qfs_replica STATIC
     tokens/tell.c
     tokens/thread.c
     tokens/view.c
-    tokens/visitor.c
     tokens/workers.c
     ${TOKENS_GEN}/tokens.pb-c.c
     ${TOKENS_GEN}/tokens.pb-c.h

@@ -94,27 +94,27 @@ static int add(struct token_server *ts, char *line)
     return QE_INVAL;
 }
 
-static int append_key(const struct visitor *v, struct buf *out)
+static int append_key(const struct connection *conn, struct buf *out)
 {
-    const char *name = v->report->report->name;
-    const int err = buf_printf(out, "%s\t", v->token->name);
+    const char *name = conn->report->report->name;
+    const int err = buf_printf(out, "%s\t", conn->token->name);
 
     return err ? err : text_escape(out, name, strlen(name), TEXT_LINE, "");
 }
 
-static int append_visitor(const struct visitor *v, bool has_departed, struct buf *out)
+static int append_connection(const struct connection *conn, bool has_departed, struct buf *out)
 {
-    const Qfp__Report *r = v->report->report;
+    const Qfp__Report *r = conn->report->report;
     int err =
         buf_printf(out, "%d %" PRId64 " %" PRId64 " %" PRIu32 " ", has_departed,
-                   now_s() - (clock_boottime_ns() - v->heard_ns) / SECOND, r->runs, r->process);
+                   now_s() - (clock_boottime_ns() - conn->heard_ns) / SECOND, r->runs, r->process);
 
     if (!err)
-        err = append_key(v, out);
-    for (size_t i = 0; !err && i < v->n_views; i++)
-        err = buf_append(out, "\t", 1)
-                  ? QE_NOMEM
-                  : text_escape(out, v->views[i]->path, strlen(v->views[i]->path), TEXT_LINE, "%");
+        err = append_key(conn, out);
+    for (size_t i = 0; !err && i < conn->n_views; i++)
+        err = buf_append(out, "\t", 1) ? QE_NOMEM
+                                       : text_escape(out, conn->views[i]->path,
+                                                     strlen(conn->views[i]->path), TEXT_LINE, "%");
     return err;
 }
 
@@ -166,21 +166,21 @@ void absent_fini(struct token_server *ts)
 /* ---- Coming and going ---- */
 
 /* The connection that a follower has left may end after it has departed by a new one. */
-void absent_note(struct token_server *ts, struct visitor *v, enum follower_life life)
+void absent_note(struct token_server *ts, struct connection *conn, enum follower_life life)
 {
     const int64_t due_ns = clock_boottime_ns() + FIRST_POLL_NS;
     struct buf key = {0}, line = {0};
     const struct absent *known;
 
-    if (!v->report || !v->token)
+    if (!conn->report || !conn->token)
         return;
     pthread_mutex_lock(&ts->lock);
-    known = append_key(v, &key) ? NULL : find(ts, buf_cstr(&key));
-    if ((!known || !known->has_departed || known->process != v->report->report->process) &&
-        !append_visitor(v, life == FOLLOWER_DEPARTED, &line) && *buf_cstr(&line))
+    known = append_key(conn, &key) ? NULL : find(ts, buf_cstr(&key));
+    if ((!known || !known->has_departed || known->process != conn->report->report->process) &&
+        !append_connection(conn, life == FOLLOWER_DEPARTED, &line) && *buf_cstr(&line))
         (void)add(ts, (char *)line.data);
-    qfp__call__free_unpacked(v->report, NULL);
-    v->report = NULL;
+    qfp__call__free_unpacked(conn->report, NULL);
+    conn->report = NULL;
     pthread_mutex_unlock(&ts->lock);
     if (!ts->status_poll_ns || (ts->status_poll_ns > due_ns && ts->status_poll_ns != INT64_MAX))
         ts->status_poll_ns = due_ns;
@@ -188,12 +188,12 @@ void absent_note(struct token_server *ts, struct visitor *v, enum follower_life 
     buf_fini(&line);
 }
 
-void absent_forget(struct token_server *ts, const struct visitor *v)
+void absent_forget(struct token_server *ts, const struct connection *conn)
 {
     struct buf key = {0};
 
     pthread_mutex_lock(&ts->lock);
-    drop(ts, append_key(v, &key) ? NULL : find(ts, buf_cstr(&key)));
+    drop(ts, append_key(conn, &key) ? NULL : find(ts, buf_cstr(&key)));
     pthread_mutex_unlock(&ts->lock);
     buf_fini(&key);
 }
@@ -227,10 +227,10 @@ void absent_save(struct token_server *ts)
     for (const struct absent *a = ts->absent; !err && a; a = a->hh.next)
         err = buf_printf(&text, "%d %" PRId64 " %" PRId64 " %" PRIu32 " %s\n", a->has_departed,
                          a->heard_s, a->runs, a->process, a->text);
-    for (const struct visitor *v = ts->visitors; !err && v; v = v->next) {
-        if (!v->token || !v->report)
+    for (const struct connection *conn = ts->connections; !err && conn; conn = conn->next) {
+        if (!conn->token || !conn->report)
             continue;
-        err = append_visitor(v, false, &text) ? QE_NOMEM : buf_append(&text, "\n", 1);
+        err = append_connection(conn, false, &text) ? QE_NOMEM : buf_append(&text, "\n", 1);
         is_needed = true;
     }
     pthread_mutex_unlock(&ts->lock);

@@ -29,7 +29,7 @@ static void make_void(struct token_server *ts, struct active_token *t)
 
 static void drop_if_unused(struct token_server *ts, struct active_token *t)
 {
-    if (!t || t->n_visitors > 0)
+    if (!t || t->n_connections > 0)
         return;
     make_void(ts, t);
     token_rules_fini(&t->rules);
@@ -133,28 +133,28 @@ int active_tokens_check(struct token_server *ts, int64_t rev)
 
 void active_token_release(struct token_server *ts, struct active_token *t)
 {
-    t->n_visitors--;
+    t->n_connections--;
     drop_if_unused(ts, t);
 }
 
-void active_token_leave(struct token_server *ts, struct visitor *v)
+void active_token_leave(struct token_server *ts, struct connection *conn)
 {
-    struct active_token *t = v->token;
-    struct view **views = v->views;
-    const size_t n = v->n_views;
+    struct active_token *t = conn->token;
+    struct view **views = conn->views;
+    const size_t n = conn->n_views;
 
     pthread_mutex_lock(&ts->lock);
     if (t)
-        tell_used(ts, v);
-    v->token = NULL;
-    v->views = NULL;
-    v->n_views = 0;
+        tell_used(ts, conn);
+    conn->token = NULL;
+    conn->views = NULL;
+    conn->n_views = 0;
     pthread_mutex_unlock(&ts->lock);
     for (size_t i = 0; i < n; i++)
         views_leave(&ts->views, views[i]);
     free(views);
     if (t) {
-        t->unsent -= v->unsent;
+        t->unsent -= conn->unsent;
         active_token_release(ts, t);
     }
 }
@@ -162,9 +162,10 @@ void active_token_leave(struct token_server *ts, struct visitor *v)
 /* ---- The welcome ---- */
 
 static const struct token_secret *find_secret(const struct token_server *ts,
-                                              const struct visitor *v, const struct active_token *t)
+                                              const struct connection *conn,
+                                              const struct active_token *t)
 {
-    EVP_PKEY *key = tls_peer_key(v->talk.tls);
+    EVP_PKEY *key = tls_peer_key(conn->talk.tls);
     uint8_t print[STORE_KEY_SIZE], shown[STORE_KEY_SIZE];
 
     if (!key || keys_print(key, print) || token_key_of(t->name, print, shown))
@@ -178,7 +179,7 @@ static const struct token_secret *find_secret(const struct token_server *ts,
 }
 
 /* The raft loop has the authority for itself, so this thread reads the files too. */
-static bool has_certificate(struct token_server *ts, const struct visitor *v, char *text,
+static bool has_certificate(struct token_server *ts, const struct connection *conn, char *text,
                             size_t size)
 {
     const struct replica_tls *files = &ts->r->authority.files;
@@ -195,7 +196,7 @@ static bool has_certificate(struct token_server *ts, const struct visitor *v, ch
     ts->pki_ns = now_ns - ts->pki_ns > PKI_NS ? now_ns : ts->pki_ns;
     buf_fini(&why);
     snprintf(text, size, "this member cannot read its tls-ca");
-    return ts->pki && authority_accepts(ts->pki, v->talk.tls, "", text, size);
+    return ts->pki && authority_accepts(ts->pki, conn->talk.tls, "", text, size);
 }
 
 /* Of two paths that lie within each other only the outer one is listed. */
@@ -221,7 +222,7 @@ static size_t followed_paths(const struct active_token *t, char *wanted, char *o
     return n;
 }
 
-static int use_views(struct token_server *ts, struct visitor *v, char *const *paths, size_t n)
+static int use_views(struct token_server *ts, struct connection *conn, char *const *paths, size_t n)
 {
     struct view **views = calloc(n + 1, sizeof(struct view *));
     size_t used = 0;
@@ -236,15 +237,15 @@ static int use_views(struct token_server *ts, struct visitor *v, char *const *pa
         return err;
     }
     pthread_mutex_lock(&ts->lock);
-    v->views = views;
-    v->n_views = n;
+    conn->views = views;
+    conn->n_views = n;
     pthread_mutex_unlock(&ts->lock);
     return 0;
 }
 
-static int admit(struct token_server *ts, struct visitor *v, struct active_token *t)
+static int admit(struct token_server *ts, struct connection *conn, struct active_token *t)
 {
-    const Qfp__Hello *hello = v->hello->hello;
+    const Qfp__Hello *hello = conn->hello->hello;
     Qfp__Welcome welcome = QFP__WELCOME__INIT;
     char *paths[TOKEN_PATHS_MAX];
     struct buf members = {0};
@@ -256,36 +257,36 @@ static int admit(struct token_server *ts, struct visitor *v, struct active_token
     if (hello->follows && welcome.n_paths == 0)
         return QE_ACCES;
     err = replica_members_line(ts->r, &members);
-    if (!err && v->secret->has_proof) {
-        err = talk_prove(&v->talk, v->secret->proof, proof);
+    if (!err && conn->secret->has_proof) {
+        err = talk_prove(&conn->talk, conn->secret->proof, proof);
         welcome.proof = (ProtobufCBinaryData){sizeof proof, proof};
     }
     if (!err)
-        err = use_views(ts, v, paths, welcome.n_paths);
+        err = use_views(ts, conn, paths, welcome.n_paths);
     if (!err) {
         pthread_mutex_lock(&ts->lock);
-        v->token = t;
-        tell_used(ts, v);
+        conn->token = t;
+        tell_used(ts, conn);
         pthread_mutex_unlock(&ts->lock);
-        v->stage = VISITOR_SERVED;
+        conn->stage = CONNECTION_SERVED;
         ts->n_strangers--;
-        t->n_visitors++;
-        t->unsent += v->unsent;
-        v->members_sum = listing_hash(members.data, members.len);
+        t->n_connections++;
+        t->unsent += conn->unsent;
+        conn->members_sum = listing_hash(members.data, members.len);
         welcome.paths = paths;
         welcome.shows_hurried = token_shows_hurried(&t->rules);
-        welcome.until_s = token_earlier(t->rules.until_s, v->secret->until_s);
+        welcome.until_s = token_earlier(t->rules.until_s, conn->secret->until_s);
         welcome.features = TOKEN_FEATURES;
         welcome.members = (char *)(uintptr_t)buf_cstr(&members);
-        visitor_send(ts, v, ANSWER(WELCOME, welcome, &welcome));
+        connection_send(ts, conn, ANSWER(WELCOME, welcome, &welcome));
     }
     buf_fini(&members);
     return err;
 }
 
-static void refuse(struct token_server *ts, struct visitor *v, int err, const char *text)
+static void refuse(struct token_server *ts, struct connection *conn, int err, const char *text)
 {
-    const char *name = v->token ? v->token->name : v->hello->hello->name;
+    const char *name = conn->token ? conn->token->name : conn->hello->hello->name;
 
     if (err == QE_2BIG)
         text =
@@ -301,20 +302,20 @@ static void refuse(struct token_server *ts, struct visitor *v, int err, const ch
                           err == QE_NOENT   ? "it is not known, has expired, or has another key"
                           : err == QE_ACCES ? "it asks for a path outside its scope"
                                             : text);
-    visitor_refuse(ts, v,
-                   err == QE_NOENT   ? QFP__REFUSAL__CAUSE__UNKNOWN_LINE
-                   : err == QE_ACCES ? QFP__REFUSAL__CAUSE__OUTSIDE
-                                     : QFP__REFUSAL__CAUSE__OTHER,
-                   text);
+    connection_refuse(ts, conn,
+                      err == QE_NOENT   ? QFP__REFUSAL__CAUSE__UNKNOWN_LINE
+                      : err == QE_ACCES ? QFP__REFUSAL__CAUSE__OUTSIDE
+                                        : QFP__REFUSAL__CAUSE__OTHER,
+                      text);
 }
 
-void active_token_refuse(struct token_server *ts, struct visitor *v, int err)
+void active_token_refuse(struct token_server *ts, struct connection *conn, int err)
 {
-    refuse(ts, v, err == QE_2BIG || err == QE_NOSPC ? err : QE_IO, "");
+    refuse(ts, conn, err == QE_2BIG || err == QE_NOSPC ? err : QE_IO, "");
 }
 
 /* An unknown name and a wrong key get the same answer. */
-void active_token_welcome(struct token_server *ts, struct visitor *v)
+void active_token_welcome(struct token_server *ts, struct connection *conn)
 {
     struct active_token *t = NULL;
     struct store_glance glance;
@@ -322,22 +323,22 @@ void active_token_welcome(struct token_server *ts, struct visitor *v)
     int err;
 
     store_glance(ts->r->store, &glance);
-    err = glance.closed && has_certificate(ts, v, text, sizeof text)
-              ? find_token(ts, v->hello->hello->name, &t)
+    err = glance.closed && has_certificate(ts, conn, text, sizeof text)
+              ? find_token(ts, conn->hello->hello->name, &t)
               : QE_PERM;
     if (t)
-        t->n_visitors++; /* so that it stays if the visitor goes */
+        t->n_connections++; /* so that it stays if the connection goes */
     if (!err)
-        err = t && (v->secret = find_secret(ts, v, t)) &&
+        err = t && (conn->secret = find_secret(ts, conn, t)) &&
                       !active_token_has_expired(ts, t->rules.until_s)
-                  ? admit(ts, v, t)
+                  ? admit(ts, conn, t)
                   : QE_NOENT;
     if (t)
         active_token_release(ts, t);
     if (err == QE_STALE)
         return;
     if (err)
-        refuse(ts, v, err, text);
-    qfp__call__free_unpacked(v->hello, NULL);
-    v->hello = NULL;
+        refuse(ts, conn, err, text);
+    qfp__call__free_unpacked(conn->hello, NULL);
+    conn->hello = NULL;
 }

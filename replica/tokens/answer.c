@@ -12,9 +12,9 @@ enum {
 };
 
 /* The slow connections of one token hold up no other token. */
-static bool is_congested(const struct token_server *ts, const struct visitor *v)
+static bool is_congested(const struct token_server *ts, const struct connection *conn)
 {
-    return ts->unsent > (v->token->unsent ? UNSENT_MAX : 2 * UNSENT_MAX + TOKEN_ANSWER_MAX);
+    return ts->unsent > (conn->token->unsent ? UNSENT_MAX : 2 * UNSENT_MAX + TOKEN_ANSWER_MAX);
 }
 
 /* ---- Listings ---- */
@@ -61,16 +61,16 @@ static void add_view(struct draft *d, const struct view *view, int64_t after)
     }
 }
 
-static void send_draft(struct token_server *ts, struct visitor *v, struct draft *d)
+static void send_draft(struct token_server *ts, struct connection *conn, struct draft *d)
 {
     const size_t n = d->entries.len / sizeof(Qfp__Entry);
     Qfp__Entry **entries = calloc(n + 1, sizeof(Qfp__Entry *));
 
     if (d->err || !entries) {
-        visitor_end(ts, v);
+        connection_end(ts, conn);
     } else if (d->bytes > TOKEN_ANSWER_MAX) {
-        visitor_refuse(ts, v, QFP__REFUSAL__CAUSE__OTHER,
-                       "the names in the token's paths pass 256M");
+        connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER,
+                          "the names in the token's paths pass 256M");
     } else {
         for (size_t i = 0; i < n; i++)
             entries[i] = (Qfp__Entry *)d->entries.data + i;
@@ -80,49 +80,49 @@ static void send_draft(struct token_server *ts, struct visitor *v, struct draft 
         d->listing.removed = (char **)d->removed.data;
         d->listing.n_removed = d->removed.len / sizeof(char *);
         d->listing.is_removal = d->listing.is_removal && d->listing.n_entries == 0;
-        visitor_send(ts, v, ANSWER(LISTING, listing, &d->listing));
+        connection_send(ts, conn, ANSWER(LISTING, listing, &d->listing));
     }
     free(entries);
 }
 
 /* About how many bytes its listing has; 0: nothing differs. */
-static size_t weigh(const struct visitor *v, bool *is_whole, const struct view **newest)
+static size_t weigh(const struct connection *conn, bool *is_whole, const struct view **newest)
 {
     size_t whole = 1, next = 0;
 
     *is_whole = false;
-    *newest = v->views[0];
-    for (size_t i = 0; i < v->n_views; i++) {
-        const struct view *view = v->views[i];
+    *newest = conn->views[0];
+    for (size_t i = 0; i < conn->n_views; i++) {
+        const struct view *view = conn->views[i];
         const size_t all = view->bytes + view->listing.n * ENTRY_BYTES;
 
         whole += all;
-        if (view->changed_rev > v->rev)
-            next += 1 + (v->rev >= view->before_rev ? view->n_changed * 4 * ENTRY_BYTES : all);
-        *is_whole = *is_whole || v->rev < view->whole_rev;
-        if (view->changed_rev > v->rev &&
-            ((*newest)->changed_rev <= v->rev || view->last_rev > (*newest)->last_rev))
+        if (view->changed_rev > conn->rev)
+            next += 1 + (conn->rev >= view->before_rev ? view->n_changed * 4 * ENTRY_BYTES : all);
+        *is_whole = *is_whole || conn->rev < view->whole_rev;
+        if (view->changed_rev > conn->rev &&
+            ((*newest)->changed_rev <= conn->rev || view->last_rev > (*newest)->last_rev))
             *newest = view;
     }
     return *is_whole ? whole : next;
 }
 
-void answer_ask(struct token_server *ts, struct visitor *v, int64_t now_ns)
+void answer_ask(struct token_server *ts, struct connection *conn, int64_t now_ns)
 {
     struct draft d = {.listing = QFP__LISTING__INIT};
     Qfp__Same same = QFP__SAME__INIT;
     const struct view *newest;
-    const int64_t after = v->rev;
+    const int64_t after = conn->rev;
     bool is_whole;
-    const size_t bytes = v->ask_until_ns && ts->is_whole ? weigh(v, &is_whole, &newest) : 0;
+    const size_t bytes = conn->ask_until_ns && ts->is_whole ? weigh(conn, &is_whole, &newest) : 0;
 
-    if (!v->ask_until_ns || !ts->is_whole ||
-        (bytes ? bytes > SMALL_BYTES && is_congested(ts, v) : now_ns < v->ask_until_ns))
+    if (!conn->ask_until_ns || !ts->is_whole ||
+        (bytes ? bytes > SMALL_BYTES && is_congested(ts, conn) : now_ns < conn->ask_until_ns))
         return;
-    v->ask_until_ns = 0;
-    v->rev = ts->rev;
+    conn->ask_until_ns = 0;
+    conn->rev = ts->rev;
     if (!bytes) {
-        visitor_send(ts, v, ANSWER(SAME, same, &same));
+        connection_send(ts, conn, ANSWER(SAME, same, &same));
         return;
     }
     d.listing.revision = ts->rev;
@@ -130,26 +130,26 @@ void answer_ask(struct token_server *ts, struct visitor *v, int64_t now_ns)
     d.listing.is_hurried = newest->is_hurried;
     d.listing.hurried_revision = newest->is_hurried ? newest->last_rev : 0;
     d.listing.is_removal = newest->is_removal && !is_whole;
-    for (size_t i = 0; i < v->n_views; i++) {
-        if (is_whole || v->views[i]->changed_rev > after)
-            add_view(&d, v->views[i], after);
-        if (after && v->views[i]->hurried_rev > after)
+    for (size_t i = 0; i < conn->n_views; i++) {
+        if (is_whole || conn->views[i]->changed_rev > after)
+            add_view(&d, conn->views[i], after);
+        if (after && conn->views[i]->hurried_rev > after)
             d.listing.is_hurried = true;
     }
-    for (size_t i = 0; i < v->n_views; i++)
-        for (size_t j = 0; j < v->views[i]->above.n; j++, d.listing.n_above++)
-            add_entry(&d, &v->views[i]->above.list[j]);
-    send_draft(ts, v, &d);
+    for (size_t i = 0; i < conn->n_views; i++)
+        for (size_t j = 0; j < conn->views[i]->above.n; j++, d.listing.n_above++)
+            add_entry(&d, &conn->views[i]->above.list[j]);
+    send_draft(ts, conn, &d);
     buf_fini(&d.entries);
     buf_fini(&d.removed);
 }
 
 /* ---- Contents ---- */
 
-static bool is_followed(const struct visitor *v, const char *path)
+static bool is_followed(const struct connection *conn, const char *path)
 {
-    for (size_t i = 0; i < v->n_views; i++)
-        if (token_path_is_within(path, v->views[i]->path))
+    for (size_t i = 0; i < conn->n_views; i++)
+        if (token_path_is_within(path, conn->views[i]->path))
             return token_path_is_plain(path);
     return false;
 }
@@ -171,17 +171,17 @@ static int read_file(struct token_server *ts, int64_t rev, const char *path)
     return err;
 }
 
-static int read_pieces(struct token_server *ts, const struct visitor *v, const Qfp__Get *get,
+static int read_pieces(struct token_server *ts, const struct connection *conn, const Qfp__Get *get,
                        struct buf *bytes, Qfp__Contents *out)
 {
-    const size_t room = is_congested(ts, v) ? SMALL_BYTES : TOKEN_PIECES_BYTES;
+    const size_t room = is_congested(ts, conn) ? SMALL_BYTES : TOKEN_PIECES_BYTES;
     int err = buf_reserve(bytes, room);
 
     for (size_t i = 0; !err && i < get->n_paths && bytes->len < room; i++) {
         const uint64_t offset = i ? 0 : get->offset;
         size_t len;
 
-        err = read_file(ts, v->rev, get->paths[i]);
+        err = read_file(ts, conn->rev, get->paths[i]);
         if (err || offset > ts->content.len)
             return err ? err : QE_NOENT;
         len = ts->content.len - offset;
@@ -194,7 +194,7 @@ static int read_pieces(struct token_server *ts, const struct visitor *v, const Q
 
 /* The paths are judged by their text first, so the tree has no say in a refusal of those outside.
  */
-void answer_get(struct token_server *ts, struct visitor *v, const Qfp__Get *get)
+void answer_get(struct token_server *ts, struct connection *conn, const Qfp__Get *get)
 {
     ProtobufCBinaryData pieces[TOKEN_GET_PATHS_MAX];
     Qfp__Contents contents = QFP__CONTENTS__INIT;
@@ -202,17 +202,17 @@ void answer_get(struct token_server *ts, struct visitor *v, const Qfp__Get *get)
     int err = get->n_paths > TOKEN_GET_PATHS_MAX ? QE_2BIG : 0;
 
     for (size_t i = 0; !err && i < get->n_paths; i++)
-        err = is_followed(v, get->paths[i]) ? 0 : QE_ACCES;
+        err = is_followed(conn, get->paths[i]) ? 0 : QE_ACCES;
     contents.pieces = pieces;
     if (!err)
-        err = read_pieces(ts, v, get, &bytes, &contents);
+        err = read_pieces(ts, conn, get, &bytes, &contents);
     if (err == QE_ACCES)
-        visitor_refuse(ts, v, QFP__REFUSAL__CAUSE__OUTSIDE, "");
+        connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OUTSIDE, "");
     else if (err)
-        visitor_refuse(ts, v, QFP__REFUSAL__CAUSE__OTHER,
-                       err == QE_STALE ? "the revision has just been compacted"
-                                       : qfs_strerror(err));
+        connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER,
+                          err == QE_STALE ? "the revision has just been compacted"
+                                          : qfs_strerror(err));
     else
-        visitor_send(ts, v, ANSWER(CONTENTS, contents, &contents));
+        connection_send(ts, conn, ANSWER(CONTENTS, contents, &contents));
     buf_fini(&bytes);
 }

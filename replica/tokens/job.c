@@ -32,8 +32,8 @@ static void job_free(struct token_server *ts, struct job *job)
 
     if (job->stage == JOB_WAITS)
         DL_DELETE(ts->waiting, job);
-    if (job->visitor)
-        job->visitor->job = NULL;
+    if (job->connection)
+        job->connection->job = NULL;
     if (req->file_bytes) {
         close(req->file);
         replica_passing(ts->r, -req->file_bytes);
@@ -46,14 +46,14 @@ static void job_free(struct token_server *ts, struct job *job)
     free(job);
 }
 
-void job_abandon(struct token_server *ts, struct visitor *v)
+void job_abandon(struct token_server *ts, struct connection *conn)
 {
-    if (v->job && v->job->stage == JOB_RUNS) {
-        v->job->request.is_cancelled = true;
-        v->job->visitor = NULL;
-        v->job = NULL;
-    } else if (v->job) {
-        job_free(ts, v->job);
+    if (conn->job && conn->job->stage == JOB_RUNS) {
+        conn->job->request.is_cancelled = true;
+        conn->job->connection = NULL;
+        conn->job = NULL;
+    } else if (conn->job) {
+        job_free(ts, conn->job);
     }
 }
 
@@ -72,13 +72,13 @@ static bool read_piece(const struct job *job, struct buf *out)
            pread(req->file, out->data, len, in_file) == (ssize_t)len;
 }
 
-void job_send_more(struct token_server *ts, struct visitor *v)
+void job_send_more(struct token_server *ts, struct connection *conn)
 {
-    struct job *job = v->job;
+    struct job *job = conn->job;
     Qfp__Reply reply = QFP__REPLY__INIT;
     struct buf piece = {0};
 
-    if (!job || job->stage != JOB_REPLIES || v->unsent)
+    if (!job || job->stage != JOB_REPLIES || conn->unsent)
         return;
     if (read_piece(job, &piece)) {
         job->sent += (int64_t)piece.len;
@@ -86,9 +86,9 @@ void job_send_more(struct token_server *ts, struct visitor *v)
         reply.has_more = job->sent < (int64_t)job->request.reply.len + job->request.file_bytes;
         if (!reply.has_more)
             job_free(ts, job);
-        visitor_send(ts, v, ANSWER(REPLY, reply, &reply));
+        connection_send(ts, conn, ANSWER(REPLY, reply, &reply));
     } else {
-        visitor_end(ts, v);
+        connection_end(ts, conn);
     }
     buf_fini(&piece);
 }
@@ -106,8 +106,8 @@ static void answered(struct token_server_request *done)
     drop_text(ts, job);
     ts->replies += job->request.reply.len;
     job->token->replies += job->request.reply.len;
-    if (job->visitor)
-        job_send_more(ts, job->visitor);
+    if (job->connection)
+        job_send_more(ts, job->connection);
     else
         job_free(ts, job);
 }
@@ -143,70 +143,70 @@ void jobs_dispatch(struct token_server *ts)
     }
 }
 
-void job_tick(struct token_server *ts, struct visitor *v, int64_t now_ns)
+void job_tick(struct token_server *ts, struct connection *conn, int64_t now_ns)
 {
-    struct job *job = v->job;
+    struct job *job = conn->job;
     Qfp__Same same = QFP__SAME__INIT;
 
     if (job->stage == JOB_UPLOADS || job->stage == JOB_REPLIES) {
-        if (now_ns - v->heard_ns > SILENT_NS && now_ns - job->told_ns > SILENT_NS)
-            visitor_end(ts, v);
-    } else if (now_ns - job->told_ns > TELL_NS && !v->unsent) {
+        if (now_ns - conn->heard_ns > SILENT_NS && now_ns - job->told_ns > SILENT_NS)
+            connection_end(ts, conn);
+    } else if (now_ns - job->told_ns > TELL_NS && !conn->unsent) {
         job->told_ns = now_ns;
-        visitor_send(ts, v, ANSWER(SAME, same, &same));
+        connection_send(ts, conn, ANSWER(SAME, same, &same));
     }
 }
 
 /* ---- The upload ---- */
 
 /* Only a change, or a question about much history, needs more than one message. */
-static void begin(struct token_server *ts, struct visitor *v, uint64_t size)
+static void begin(struct token_server *ts, struct connection *conn, uint64_t size)
 {
     const size_t reserved = size > TOKEN_UPLOAD_PIECE ? size : 0;
-    struct active_token *t = v->token;
+    struct active_token *t = conn->token;
     Qfp__Reply busy = QFP__REPLY__INIT;
     Qfp__Done done = QFP__DONE__INIT;
 
     busy.is_busy = true;
     if (reserved && !token_concerns(&t->rules, TOKEN_HISTORY, "")) {
-        visitor_refuse(ts, v, QFP__REFUSAL__CAUSE__OUTSIDE, "");
+        connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OUTSIDE, "");
     } else if (size > TOKEN_REQUEST_MAX) {
-        visitor_refuse(ts, v, QFP__REFUSAL__CAUSE__OTHER, "a request may have 80M");
+        connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER, "a request may have 80M");
     } else if (t->uploads + reserved > TOKEN_REQUEST_MAX ||
                ts->uploads + reserved > MEMBER_BYTES_MAX) {
-        visitor_send(ts, v, ANSWER(REPLY, reply, &busy));
-    } else if (size && (v->job = calloc(1, sizeof *v->job))) {
-        *v->job =
+        connection_send(ts, conn, ANSWER(REPLY, reply, &busy));
+    } else if (size && (conn->job = calloc(1, sizeof *conn->job))) {
+        *conn->job =
             (struct job){.request = {.replica = ts->r, .token = t->name, .token_rev = t->mod_rev},
-                         .visitor = v,
+                         .connection = conn,
                          .token = t,
                          .size = size,
                          .reserved = reserved};
-        t->n_visitors++;
+        t->n_connections++;
         t->uploads += reserved;
         ts->uploads += reserved;
         if (reserved)
-            visitor_send(ts, v, ANSWER(DONE, done, &done));
+            connection_send(ts, conn, ANSWER(DONE, done, &done));
     } else {
-        visitor_end(ts, v);
+        connection_end(ts, conn);
     }
 }
 
-void job_take(struct token_server *ts, struct visitor *v, const Qfp__Request *m)
+void job_take(struct token_server *ts, struct connection *conn, const Qfp__Request *m)
 {
     struct job *job;
     struct buf *text;
 
-    if (!v->job)
-        begin(ts, v, m->size);
-    job = v->job;
+    if (!conn->job)
+        begin(ts, conn, m->size);
+    job = conn->job;
     if (!job)
         return;
     text = &job->request.text;
     if (job->stage != JOB_UPLOADS || m->piece.len > job->size - text->len ||
         buf_reserve(text, job->size + 1 - text->len) ||
         buf_append(text, m->piece.data, m->piece.len)) {
-        visitor_end(ts, v);
+        connection_end(ts, conn);
     } else if (text->len == job->size) {
         text->data[text->len] = 0;
         job->stage = JOB_WAITS;

@@ -26,8 +26,8 @@ static const int64_t BETWEEN_NS = 900000000; /* two puts, which a follower sends
 
 struct put {
     struct token_server_request req;
-    struct visitor *visitor; /* NULL: it has gone */
-    Qfp__Call *call;         /* owned */
+    struct connection *connection; /* NULL: it has gone */
+    Qfp__Call *call;               /* owned */
     char lease[STORE_LEASE_NAME_MAX + 1];
     unsigned steps;
     bool is_last; /* the request that is under way */
@@ -38,33 +38,33 @@ static void step(struct token_server_request *req);
 
 static void finish(struct token_server *ts, struct put *put, int err)
 {
-    struct visitor *v = put->visitor;
+    struct connection *conn = put->connection;
     Qfp__Done done = QFP__DONE__INIT;
 
-    if (v)
-        v->put = NULL;
-    if (v && err == QE_ACCES)
-        visitor_refuse(ts, v, QFP__REFUSAL__CAUSE__OUTSIDE, "");
-    else if (v && err == QE_2BIG)
-        visitor_refuse(ts, v, QFP__REFUSAL__CAUSE__OTHER,
-                       "the token has 2,000 announcements already");
-    else if (v && err == QE_RANGE)
-        visitor_refuse(ts, v, QFP__REFUSAL__CAUSE__OTHER,
-                       "earlier announcements have left more than 10,000 directories, or 2M of "
-                       "their paths: remove the empty ones");
-    else if (v && err)
-        visitor_refuse(ts, v, QFP__REFUSAL__CAUSE__OTHER, qfs_strerror(err));
-    else if (v)
-        visitor_send(ts, v, ANSWER(DONE, done, &done));
+    if (conn)
+        conn->put = NULL;
+    if (conn && err == QE_ACCES)
+        connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OUTSIDE, "");
+    else if (conn && err == QE_2BIG)
+        connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER,
+                          "the token has 2,000 announcements already");
+    else if (conn && err == QE_RANGE)
+        connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER,
+                          "earlier announcements have left more than 10,000 directories, or 2M of "
+                          "their paths: remove the empty ones");
+    else if (conn && err)
+        connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER, qfs_strerror(err));
+    else if (conn)
+        connection_send(ts, conn, ANSWER(DONE, done, &done));
     qfp__call__free_unpacked(put->call, NULL);
     free(put);
 }
 
-void put_abandon(struct visitor *v)
+void put_abandon(struct connection *conn)
 {
-    if (v->put)
-        v->put->visitor = NULL;
-    v->put = NULL;
+    if (conn->put)
+        conn->put->connection = NULL;
+    conn->put = NULL;
 }
 
 /* ---- Commands ---- */
@@ -83,7 +83,7 @@ static int submit(struct token_server *ts, struct put *put, struct store_command
 
     cmd->comm = "announce";
     cmd->author.name[STORE_AUTHOR_USER] = STORE_AUTHOR_TOKEN;
-    cmd->author.name[STORE_AUTHOR_LOGIN] = put->visitor->token->name;
+    cmd->author.name[STORE_AUTHOR_LOGIN] = put->connection->token->name;
     if (!err)
         replica_submit(ts->r, token_server_expect(ts, &put->req, step), cmd);
     return err;
@@ -151,7 +151,7 @@ static int is_in_place(struct token_server *ts, const struct put *put,
  */
 static int commit_file(struct token_server *ts, struct put *put, struct change *c, uint64_t lease)
 {
-    const struct active_token *t = put->visitor->token;
+    const struct active_token *t = put->connection->token;
     const Qfp__Put *wish = put->call->put;
     struct store_op *op = &c->ops[c->cmd.n_ops++];
 
@@ -255,7 +255,7 @@ static int count_directories(struct token_server *ts, const char *top)
  * large. They are counted only now and then, since most tokens make few. */
 static int may_make_directories(struct token_server *ts, const struct put *put, size_t n)
 {
-    const struct active_token *t = put->visitor->token;
+    const struct active_token *t = put->connection->token;
     size_t *made = tell_directories(ts, t->name);
     int err = made ? 0 : QE_NOMEM;
 
@@ -320,7 +320,7 @@ static void step(struct token_server_request *req)
     struct token_server *ts = req->token_server;
     int err = req->err;
 
-    if (!put->visitor || !passes(err) || (put->is_last && !err)) {
+    if (!put->connection || !passes(err) || (put->is_last && !err)) {
         finish(ts, put, err);
         return;
     }
@@ -335,11 +335,11 @@ static void step(struct token_server_request *req)
 
 /* ---- The request ---- */
 
-static int judge(const struct visitor *v, const Qfp__Put *wish)
+static int judge(const struct connection *conn, const Qfp__Put *wish)
 {
     size_t depth = 1;
 
-    if (!token_allows(&v->token->rules, TOKEN_WRITE, wish->path))
+    if (!token_allows(&conn->token->rules, TOKEN_WRITE, wish->path))
         return QE_ACCES;
     for (const char *p = wish->path; *p; p++)
         depth += *p == '/';
@@ -348,19 +348,20 @@ static int judge(const struct visitor *v, const Qfp__Put *wish)
     if (wish->id.len != STORE_KEY_SIZE ||
         (wish->ttl_ms && (wish->ttl_ms < TOKEN_TTL_MIN_MS || wish->ttl_ms > TOKEN_TTL_MAX_MS)))
         return QE_INVAL;
-    return wish->ttl_ms && v->put_ns && clock_boottime_ns() - v->put_ns < BETWEEN_NS ? QE_BUSY : 0;
+    return wish->ttl_ms && conn->put_ns && clock_boottime_ns() - conn->put_ns < BETWEEN_NS ? QE_BUSY
+                                                                                           : 0;
 }
 
 /* No token can name the lease of another one. The leases of a token begin alike. */
-static int name_lease(const struct visitor *v, struct put *put)
+static int name_lease(const struct connection *conn, struct put *put)
 {
     static const uint8_t no_id[STORE_KEY_SIZE];
     uint8_t of_token[STORE_KEY_SIZE], hash[STORE_KEY_SIZE];
     char token[HEX_SIZE(TOKEN_BYTES)], hex[HEX_SIZE(LEASE_BYTES)];
-    int err = token_key_of(v->token->name, no_id, of_token);
+    int err = token_key_of(conn->token->name, no_id, of_token);
 
     if (!err)
-        err = token_key_of(v->token->name, put->call->put->id.data, hash);
+        err = token_key_of(conn->token->name, put->call->put->id.data, hash);
     if (err)
         return err;
     hex_put(of_token, TOKEN_BYTES, token);
@@ -369,23 +370,23 @@ static int name_lease(const struct visitor *v, struct put *put)
     return 0;
 }
 
-void put_begin(struct token_server *ts, struct visitor *v, Qfp__Call *call)
+void put_begin(struct token_server *ts, struct connection *conn, Qfp__Call *call)
 {
     struct put *put = calloc(1, sizeof *put);
     int err;
 
     if (!put) {
         qfp__call__free_unpacked(call, NULL);
-        visitor_end(ts, v);
+        connection_end(ts, conn);
         return;
     }
-    put->visitor = v;
+    put->connection = conn;
     put->call = call;
-    err = judge(v, call->put);
+    err = judge(conn, call->put);
     if (!err)
-        err = name_lease(v, put);
-    v->put = put;
-    v->put_ns = clock_boottime_ns();
+        err = name_lease(conn, put);
+    conn->put = put;
+    conn->put_ns = clock_boottime_ns();
     if (err)
         finish(ts, put, err);
     else

@@ -1,5 +1,5 @@
 /* A round brings all active tokens and views to the newest revision of the store, in this order.
- * Only then are visitors answered. So nothing of a revision is sent by a rule that this revision
+ * Only then are connections answered. So nothing of a revision is sent by a rule that this revision
  * has ended.
  */
 #include "replica/member.h"
@@ -18,11 +18,11 @@ static const int64_t SILENT_NS = 3600 * SECOND; /* a follower says nothing durin
 
 static void end_all(struct token_server *ts, const char *cause, int err)
 {
-    if (ts->n_visitors)
+    if (ts->n_connections)
         token_server_complain(ts, "the connections of %zu access tokens are closed, since %s: %s",
-                              ts->n_visitors, cause, qfs_strerror(err));
-    for (struct visitor *v = ts->visitors; v; v = v->next)
-        visitor_end(ts, v);
+                              ts->n_connections, cause, qfs_strerror(err));
+    for (struct connection *conn = ts->connections; conn; conn = conn->next)
+        connection_end(ts, conn);
 }
 
 /* A member that is cut off would keep its followers on an old state, so they are sent away. */
@@ -61,11 +61,11 @@ static bool is_barrier_overdue(const struct token_server *ts, int64_t now_ns)
 
 static void end_waiting_followers(struct token_server *ts)
 {
-    for (struct visitor *v = ts->visitors; v; v = v->next) {
-        if (v->stage != VISITOR_SERVED || !v->ask_until_ns)
+    for (struct connection *conn = ts->connections; conn; conn = conn->next) {
+        if (conn->stage != CONNECTION_SERVED || !conn->ask_until_ns)
             continue;
-        visitor_refuse(ts, v, QFP__REFUSAL__CAUSE__OTHER, "it cannot learn the newest state");
-        v->ask_until_ns = 0;
+        connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER, "it cannot learn the newest state");
+        conn->ask_until_ns = 0;
     }
 }
 
@@ -133,9 +133,10 @@ static int advance(struct token_server *ts)
         read_events(ts, g.rev);
     if (!err)
         err = active_tokens_check(ts, g.rev);
-    for (struct visitor *v = ts->visitors; v; v = v->next)
-        if (v->token && (v->token->is_void || active_token_has_expired(ts, v->secret->until_s)))
-            visitor_end(ts, v);
+    for (struct connection *conn = ts->connections; conn; conn = conn->next)
+        if (conn->token &&
+            (conn->token->is_void || active_token_has_expired(ts, conn->secret->until_s)))
+            connection_end(ts, conn);
     if (!err)
         err = walk_views(ts, g.rev);
     if (err)
@@ -148,19 +149,19 @@ static int advance(struct token_server *ts)
 
 /* ---- Answering ---- */
 
-static int error_of_views(const struct visitor *v)
+static int error_of_views(const struct connection *conn)
 {
-    for (size_t i = 0; i < v->n_views; i++)
-        if (v->views[i]->err)
-            return v->views[i]->err;
+    for (size_t i = 0; i < conn->n_views; i++)
+        if (conn->views[i]->err)
+            return conn->views[i]->err;
     return 0;
 }
 
-static int64_t timed_welcome(struct token_server *ts, struct visitor *v)
+static int64_t timed_welcome(struct token_server *ts, struct connection *conn)
 {
     const int64_t began_ns = clock_boottime_ns();
 
-    active_token_welcome(ts, v);
+    active_token_welcome(ts, conn);
     return clock_boottime_ns() - began_ns;
 }
 
@@ -174,12 +175,13 @@ static void renew_members(struct token_server *ts)
     const uint64_t sum = err ? 0 : listing_hash(members.data, members.len);
     size_t n = 0;
 
-    for (struct visitor *v = ts->visitors; !err && v && n < AT_ONCE; v = v->next) {
-        if (v->stage != VISITOR_SERVED || !v->ask_until_ns || v->members_sum == sum)
+    for (struct connection *conn = ts->connections; !err && conn && n < AT_ONCE;
+         conn = conn->next) {
+        if (conn->stage != CONNECTION_SERVED || !conn->ask_until_ns || conn->members_sum == sum)
             continue;
-        visitor_refuse(ts, v, QFP__REFUSAL__CAUSE__OTHER,
-                       "the members have changed, so this follower connects again");
-        v->ask_until_ns = 0;
+        connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER,
+                          "the members have changed, so this follower connects again");
+        conn->ask_until_ns = 0;
         n++;
     }
     buf_fini(&members);
@@ -193,10 +195,10 @@ void token_server_round(struct token_server *ts)
     int err;
 
     ts->wants_round = false;
-    if (ts->n_visitors == 0)
+    if (ts->n_connections == 0)
         return;
     views_forget(&ts->views, now_ns);
-    if (is_barrier_overdue(ts, now_ns)) { /* the other visitors hear nothing, and time out */
+    if (is_barrier_overdue(ts, now_ns)) { /* the other connections hear nothing, and time out */
         end_waiting_followers(ts);
         return;
     }
@@ -206,17 +208,18 @@ void token_server_round(struct token_server *ts)
     ts->is_whole = !err;
     if (err && err != QE_STALE) /* after a compaction the next round does it */
         end_all(ts, "the database cannot be read", err);
-    for (struct visitor *v = ts->visitors; v; v = v->next) {
-        if (now_ns - v->heard_ns > (v->stage == VISITOR_SERVED ? SILENT_NS : STRANGER_NS))
-            visitor_end(ts, v);
-        else if (v->stage == VISITOR_SERVED && error_of_views(v))
-            active_token_refuse(ts, v, error_of_views(v));
-        else if (v->stage == VISITOR_WAITS && v->hello && v->barrier <= passed && ts->is_whole)
-            welcomes_ns += welcomes_ns < WELCOMES_NS ? timed_welcome(ts, v) : 0;
-        else if (v->job)
-            job_tick(ts, v, now_ns);
-        else if (v->stage == VISITOR_SERVED)
-            answer_ask(ts, v, now_ns);
+    for (struct connection *conn = ts->connections; conn; conn = conn->next) {
+        if (now_ns - conn->heard_ns > (conn->stage == CONNECTION_SERVED ? SILENT_NS : STRANGER_NS))
+            connection_end(ts, conn);
+        else if (conn->stage == CONNECTION_SERVED && error_of_views(conn))
+            active_token_refuse(ts, conn, error_of_views(conn));
+        else if (conn->stage == CONNECTION_WAITS && conn->hello && conn->barrier <= passed &&
+                 ts->is_whole)
+            welcomes_ns += welcomes_ns < WELCOMES_NS ? timed_welcome(ts, conn) : 0;
+        else if (conn->job)
+            job_tick(ts, conn, now_ns);
+        else if (conn->stage == CONNECTION_SERVED)
+            answer_ask(ts, conn, now_ns);
     }
     renew_members(ts);
 }

@@ -27,7 +27,7 @@ struct active_token { /* a token that has connections */
     struct token_rules rules;
     uint64_t ino; /* of its file */
     int64_t mod_rev;
-    unsigned n_visitors;
+    unsigned n_connections;
     size_t unsent;           /* of all of them */
     size_t uploads, replies; /* bytes of their jobs */
     bool has_worker;
@@ -35,12 +35,18 @@ struct active_token { /* a token that has connections */
     bool is_void;    /* its connections have to end; it is out of the table */
 };
 
-enum visitor_stage { VISITOR_SHAKES, VISITOR_GREETS, VISITOR_WAITS, VISITOR_SERVED, VISITOR_GONE };
+enum connection_stage {
+    CONNECTION_SHAKES,
+    CONNECTION_GREETS,
+    CONNECTION_WAITS,
+    CONNECTION_SERVED,
+    CONNECTION_GONE
+};
 
-struct visitor { /* one connection */
-    struct visitor *prev, *next;
+struct connection { /* of a client with a token */
+    struct connection *prev, *next;
     struct talk talk;
-    enum visitor_stage stage;
+    enum connection_stage stage;
     uint32_t events;      /* that it is polled for */
     size_t unsent;        /* as token_server.unsent counts it */
     bool has_closed;      /* the other side has ended the connection */
@@ -76,8 +82,8 @@ struct job { /* a Request, from its first byte to the last one of its reply */
     struct token_server_request done;
     struct replica_token_request request;
     enum { JOB_UPLOADS, JOB_WAITS, JOB_RUNS, JOB_REPLIES } stage;
-    struct visitor *visitor;    /* NULL: it has gone */
-    struct active_token *token; /* it counts as one of its visitors */
+    struct connection *connection; /* NULL: it has gone */
+    struct active_token *token;    /* it counts as one of its connections */
     size_t size, reserved;
     int64_t sent, told_ns;
     struct job *prev, *next; /* in token_server.waiting, or in workers.jobs */
@@ -100,11 +106,11 @@ struct token_server {
 
     pthread_mutex_t lock; /* of these: */
     bool stops;
-    struct visitor *arrivals;
+    struct connection *arrivals;
     size_t n_arrivals;
     struct token_server_request *answered;
-    struct visitor *visitors; /* the thread reads this and the next one without the lock */
-    int64_t rev;              /* all views and active tokens are as of this revision */
+    struct connection *connections; /* the thread reads this and the next one without the lock */
+    int64_t rev;                    /* all views and active tokens are as of this revision */
     struct use *uses;
     bool has_uses, has_new_uses;
     struct absent *absent;
@@ -113,8 +119,8 @@ struct token_server {
     char warning[320];      /* of invalid files; "" */
 
     bool is_whole; /* the last round has come to its end, so answers may be given */
-    size_t n_visitors, n_strangers, max_visitors, unsent;
-    bool has_gone; /* some visitor has */
+    size_t n_connections, n_strangers, max_connections, unsent;
+    bool has_gone; /* some connection has */
     unsigned n_requests;
     struct views views;
     struct active_token *tokens;
@@ -149,29 +155,30 @@ struct replica_request *token_server_expect(struct token_server *ts,
                                             struct token_server_request *req,
                                             void (*done)(struct token_server_request *req));
 
-/* ---- visitor.c ---- */
+/* ---- connection.c ---- */
 
-void visitor_arrive(struct token_server *ts, struct visitor *v);
-void visitor_serve(struct token_server *ts, struct visitor *v, uint32_t events);
-void visitor_send(struct token_server *ts, struct visitor *v, const Qfp__Answer *answer);
-void visitor_refuse(struct token_server *ts, struct visitor *v, Qfp__Refusal__Cause cause,
-                    const char *text);
-void visitor_end(struct token_server *ts, struct visitor *v); /* it is freed by the next sweep */
-void visitors_sweep(struct token_server *ts);
+void connection_arrive(struct token_server *ts, struct connection *conn);
+void connection_serve(struct token_server *ts, struct connection *conn, uint32_t events);
+void connection_send(struct token_server *ts, struct connection *conn, const Qfp__Answer *answer);
+void connection_refuse(struct token_server *ts, struct connection *conn, Qfp__Refusal__Cause cause,
+                       const char *text);
+void connection_end(struct token_server *ts,
+                    struct connection *conn); /* it is freed by the next sweep */
+void connections_sweep(struct token_server *ts);
 /* One line in the log, unless there were others just now. */
 void token_server_complain(struct token_server *ts, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* ---- active_token.c ---- */
 
-void active_token_refuse(struct token_server *ts, struct visitor *v,
+void active_token_refuse(struct token_server *ts, struct connection *conn,
                          int err); /* by the error of one of its views */
 void active_token_welcome(struct token_server *ts,
-                          struct visitor *v); /* or refuses it, or lets it wait on */
+                          struct connection *conn); /* or refuses it, or lets it wait on */
 bool active_token_has_expired(const struct token_server *ts, int64_t until_s);
 void active_token_release(struct token_server *ts,
-                          struct active_token *t); /* it has one visitor less */
-void active_token_leave(struct token_server *ts, struct visitor *v);
+                          struct active_token *t); /* it has one connection less */
+void active_token_leave(struct token_server *ts, struct connection *conn);
 void active_tokens_doubt(struct token_server *ts,
                          const struct store_event *e); /* NULL: all of them */
 /* Voids those that have changed or ended. QE_STALE: `rev` is compacted. */
@@ -183,20 +190,23 @@ void token_server_round(struct token_server *ts);
 
 /* ---- answer.c ---- */
 
-void answer_ask(struct token_server *ts, struct visitor *v, int64_t now_ns); /* if it is time */
-void answer_get(struct token_server *ts, struct visitor *v, const Qfp__Get *get);
+void answer_ask(struct token_server *ts, struct connection *conn,
+                int64_t now_ns); /* if it is time */
+void answer_get(struct token_server *ts, struct connection *conn, const Qfp__Get *get);
 
 /* ---- put.c ---- */
 
-void put_begin(struct token_server *ts, struct visitor *v, Qfp__Call *call); /* takes the call */
-void put_abandon(struct visitor *v);
+void put_begin(struct token_server *ts, struct connection *conn,
+               Qfp__Call *call); /* takes the call */
+void put_abandon(struct connection *conn);
 
 /* ---- job.c ---- */
 
-void job_take(struct token_server *ts, struct visitor *v, const Qfp__Request *m);
-void job_send_more(struct token_server *ts, struct visitor *v); /* if its socket has taken all */
-void job_tick(struct token_server *ts, struct visitor *v, int64_t now_ns);
-void job_abandon(struct token_server *ts, struct visitor *v);
+void job_take(struct token_server *ts, struct connection *conn, const Qfp__Request *m);
+void job_send_more(struct token_server *ts,
+                   struct connection *conn); /* if its socket has taken all */
+void job_tick(struct token_server *ts, struct connection *conn, int64_t now_ns);
+void job_abandon(struct token_server *ts, struct connection *conn);
 void jobs_dispatch(struct token_server *ts);
 
 /* ---- workers.c ---- */
@@ -207,10 +217,10 @@ void pool_stop(struct token_server *ts);
 
 /* ---- absent.c ---- */
 
-void absent_note(struct token_server *ts, struct visitor *v,
+void absent_note(struct token_server *ts, struct connection *conn,
                  enum follower_life life); /* by its last report, which it drops */
 void absent_forget(struct token_server *ts,
-                   const struct visitor *v); /* it has made its first report */
+                   const struct connection *conn); /* it has made its first report */
 void absent_tend(struct token_server *ts, int64_t now_ns);
 void absent_save(struct token_server *ts);
 /* Under the lock. */
@@ -225,7 +235,7 @@ void audit_tokens(struct token_server *ts); /* if it is time */
 
 /* ---- tell.c ---- */
 
-void tell_used(struct token_server *ts, const struct visitor *v); /* under the lock */
+void tell_used(struct token_server *ts, const struct connection *conn); /* under the lock */
 size_t *tell_directories(struct token_server *ts,
                          const char *name); /* for put.c; NULL: no memory */
 void tell_save(struct token_server *ts);

@@ -1,4 +1,4 @@
-/* What a member tells a status poll of its visitors: their reports, and when each token was last
+/* What a member tells a status poll of its connections: their reports, and when each token was last
  * used. The latter outlasts a restart in DIR/parts-seen. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,7 +19,7 @@ struct use {
     UT_hash_handle hh;
     char name[TOKEN_NAME_MAX + 1];
     int64_t time_s;
-    unsigned n_visitors, n_old;      /* counted for each status poll */
+    unsigned n_connections, n_old;   /* counted for each status poll */
     int64_t old_used_s, old_until_s; /* the last use of an old secret, and its expiry; not saved */
     size_t n_directories; /* that its announcements have made since they were last counted */
 };
@@ -64,26 +64,26 @@ static void load(struct token_server *ts)
     buf_fini(&text);
 }
 
-static struct use *note_use(struct token_server *ts, const struct visitor *v)
+static struct use *note_use(struct token_server *ts, const struct connection *conn)
 {
-    struct use *u = use_of(ts, v->token->name);
+    struct use *u = use_of(ts, conn->token->name);
 
     if (!u)
         return NULL;
     u->time_s = clock_realtime_ns() / SECOND;
-    if (v->secret != v->token->rules.secrets) {
+    if (conn->secret != conn->token->rules.secrets) {
         u->old_until_s =
-            token_earlier(u->old_used_s == u->time_s ? u->old_until_s : 0, v->secret->until_s);
+            token_earlier(u->old_used_s == u->time_s ? u->old_until_s : 0, conn->secret->until_s);
         u->old_used_s = u->time_s;
     }
     ts->has_new_uses = true;
     return u;
 }
 
-void tell_used(struct token_server *ts, const struct visitor *v)
+void tell_used(struct token_server *ts, const struct connection *conn)
 {
     load(ts);
-    (void)note_use(ts, v);
+    (void)note_use(ts, conn);
 }
 
 size_t *tell_directories(struct token_server *ts, const char *name)
@@ -97,27 +97,27 @@ size_t *tell_directories(struct token_server *ts, const char *name)
 }
 
 /* An announcer must not hide that the follower of its token has gone, or has not reported yet. */
-static bool counts(const struct visitor *v)
+static bool counts(const struct connection *conn)
 {
     bool reads = false;
 
-    for (size_t i = 0; i < v->token->rules.n; i++)
-        reads = reads || v->token->rules.list[i].right == TOKEN_READ;
-    return v->report || !reads;
+    for (size_t i = 0; i < conn->token->rules.n; i++)
+        reads = reads || conn->token->rules.list[i].right == TOKEN_READ;
+    return conn->report || !reads;
 }
 
-static void count_visitors(struct token_server *ts)
+static void count_connections(struct token_server *ts)
 {
     load(ts);
     for (struct use *u = ts->uses; u; u = u->hh.next)
-        u->n_visitors = u->n_old = 0;
-    for (const struct visitor *v = ts->visitors; v; v = v->next) {
-        struct use *u = v->token ? note_use(ts, v) : NULL;
+        u->n_connections = u->n_old = 0;
+    for (const struct connection *conn = ts->connections; conn; conn = conn->next) {
+        struct use *u = conn->token ? note_use(ts, conn) : NULL;
 
         if (!u)
             continue;
-        u->n_visitors += counts(v);
-        u->n_old += counts(v) && v->secret != v->token->rules.secrets;
+        u->n_connections += counts(conn);
+        u->n_old += counts(conn) && conn->secret != conn->token->rules.secrets;
     }
 }
 
@@ -127,7 +127,7 @@ void tell_save(struct token_server *ts)
     int err = 0;
 
     pthread_mutex_lock(&ts->lock);
-    count_visitors(ts);
+    count_connections(ts);
     for (const struct use *u = ts->uses; !err && u && ts->has_new_uses; u = u->hh.next)
         err = buf_printf(&text, "%s %" PRId64 "\n", u->name, u->time_s);
     ts->has_new_uses = false;
@@ -160,16 +160,16 @@ static int append_field(struct buf *out, const char *text, bool is_escaped)
 }
 
 /* A follower that has the last change of a view knows the view up to the newest revision. */
-static int append_report(const struct token_server *ts, const struct visitor *v, size_t i,
+static int append_report(const struct token_server *ts, const struct connection *conn, size_t i,
                          struct buf *out)
 {
-    const struct view *view = v->views[i];
-    const bool is_missing = v->report->report->missing >> i & 1;
-    const Qfp__Report *r = v->report->report;
+    const struct view *view = conn->views[i];
+    const bool is_missing = conn->report->report->missing >> i & 1;
+    const Qfp__Report *r = conn->report->report;
     const int64_t seen = r->seen >= view->changed_rev && r->seen < ts->rev ? ts->rev : r->seen;
 
-    return buf_printf(out, "0\t%s\t0\t%" PRId64, v->token->name,
-                      (clock_boottime_ns() - v->heard_ns) / SECOND) ||
+    return buf_printf(out, "0\t%s\t0\t%" PRId64, conn->token->name,
+                      (clock_boottime_ns() - conn->heard_ns) / SECOND) ||
                    append_field(out, r->name, true) ||
                    append_field(out, is_missing ? "refused" : r->state, true) ||
                    append_field(out, view->path, false) ||
@@ -197,14 +197,15 @@ int token_server_tell(struct replica *r, struct buf *out)
     int err = 0;
 
     pthread_mutex_lock(&ts->lock);
-    count_visitors(ts);
+    count_connections(ts);
     for (const struct use *u = ts->uses; !err && u && has_room(out); u = u->hh.next)
         err = buf_printf(out, "%s %" PRId64 " %u %u %" PRId64 " %" PRId64 "\n", u->name, u->time_s,
-                         u->n_visitors, u->n_old, u->old_used_s, u->old_until_s);
+                         u->n_connections, u->n_old, u->old_used_s, u->old_until_s);
     /* A follower's reports have to stand in a row: that decides which tokens see its reason. */
-    for (const struct visitor *v = ts->visitors; v; v = v->next)
-        for (size_t i = 0; !err && v->token && v->report && i < v->n_views && has_room(out); i++)
-            err = append_report(ts, v, i, out);
+    for (const struct connection *conn = ts->connections; conn; conn = conn->next)
+        for (size_t i = 0;
+             !err && conn->token && conn->report && i < conn->n_views && has_room(out); i++)
+            err = append_report(ts, conn, i, out);
     if (!err)
         err = absent_tell(ts, TOLD_BYTES_MAX, out);
     pthread_mutex_unlock(&ts->lock);
@@ -214,13 +215,15 @@ int token_server_tell(struct replica *r, struct buf *out)
 void token_server_count(struct token_server *ts, struct follower_counts *counts)
 {
     pthread_mutex_lock(&ts->lock);
-    for (const struct visitor *v = ts->visitors; v; v = v->next) {
-        if (!v->token || !v->report)
+    for (const struct connection *conn = ts->connections; conn; conn = conn->next) {
+        if (!conn->token || !conn->report)
             continue;
-        counts->token_until_s = token_earlier(
-            counts->token_until_s, token_earlier(v->token->rules.until_s, v->secret->until_s));
-        follower_count(counts, v->report->report->missing ? "refused" : v->report->report->state,
-                       (clock_boottime_ns() - v->heard_ns) / SECOND);
+        counts->token_until_s =
+            token_earlier(counts->token_until_s,
+                          token_earlier(conn->token->rules.until_s, conn->secret->until_s));
+        follower_count(counts,
+                       conn->report->report->missing ? "refused" : conn->report->report->state,
+                       (clock_boottime_ns() - conn->heard_ns) / SECOND);
     }
     absent_count(ts, counts);
     pthread_mutex_unlock(&ts->lock);

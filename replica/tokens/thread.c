@@ -13,7 +13,7 @@
 #include "store/base/units.h"
 
 enum {
-    VISITORS_MAX = 20000,
+    CONNECTIONS_MAX = 20000,
     ARRIVALS_MAX = 4096,
     EVENTS_AT_ONCE = 256,
     SHAKES_AT_ONCE = 8,
@@ -61,7 +61,7 @@ struct replica_request *token_server_expect(struct token_server *ts,
 static bool take_mail(struct token_server *ts)
 {
     struct token_server_request *answered;
-    struct visitor *arrivals;
+    struct connection *arrivals;
     eventfd_t count;
     bool stops;
 
@@ -74,9 +74,9 @@ static bool take_mail(struct token_server *ts)
     ts->n_arrivals = 0;
     stops = ts->stops;
     pthread_mutex_unlock(&ts->lock);
-    for (struct visitor *next; arrivals; arrivals = next) {
+    for (struct connection *next; arrivals; arrivals = next) {
         next = arrivals->next;
-        visitor_arrive(ts, arrivals);
+        connection_arrive(ts, arrivals);
     }
     for (struct token_server_request *next; answered; answered = next) {
         next = answered->next;
@@ -97,7 +97,7 @@ static void shake(struct token_server *ts, int64_t for_ns)
     do {
         n = epoll_wait(ts->shake_fd, events, SHAKES_AT_ONCE, 0);
         for (int i = 0; i < n; i++)
-            visitor_serve(ts, events[i].data.ptr, events[i].events);
+            connection_serve(ts, events[i].data.ptr, events[i].events);
     } while (n > 0 && clock_boottime_ns() < until_ns);
 }
 
@@ -115,7 +115,7 @@ static bool serve(struct token_server *ts, int timeout_ms)
         else if (events[i].data.ptr == &ts->shake_fd)
             shakes = true;
         else
-            visitor_serve(ts, events[i].data.ptr, events[i].events);
+            connection_serve(ts, events[i].data.ptr, events[i].events);
     }
     if (shakes)
         shake(ts, clock_boottime_ns() - began_ns);
@@ -124,9 +124,9 @@ static bool serve(struct token_server *ts, int timeout_ms)
 
 static void end_all(struct token_server *ts)
 {
-    for (struct visitor *v = ts->visitors; v; v = v->next)
-        visitor_end(ts, v);
-    visitors_sweep(ts);
+    for (struct connection *conn = ts->connections; conn; conn = conn->next)
+        connection_end(ts, conn);
+    connections_sweep(ts);
     pool_stop(ts);
     (void)take_mail(ts);
     tell_save(ts);
@@ -145,13 +145,13 @@ static void *run(void *data)
 
     for (bool goes_on = true; goes_on;) {
         const int64_t now_ns = clock_boottime_ns();
-        int64_t pause_ns = !ts->visitors ? IDLE_NS : took_ns > ROUND_NS ? took_ns : ROUND_NS;
+        int64_t pause_ns = !ts->connections ? IDLE_NS : took_ns > ROUND_NS ? took_ns : ROUND_NS;
 
         if (ts->wants_round && SHORT_PAUSE * took_ns < pause_ns)
             pause_ns = SHORT_PAUSE * took_ns;
         if (now_ns >= ended_ns + pause_ns) {
             token_server_round(ts);
-            visitors_sweep(ts);
+            connections_sweep(ts);
             ended_ns = clock_boottime_ns();
             took_ns = ended_ns - now_ns;
             audit_tokens(ts);
@@ -211,7 +211,8 @@ static bool start(struct token_server *ts)
 
     absent_load(ts);
     (void)getrlimit(RLIMIT_NOFILE, &files);
-    ts->max_visitors = files.rlim_cur / 2 < VISITORS_MAX ? files.rlim_cur / 2 : VISITORS_MAX;
+    ts->max_connections =
+        files.rlim_cur / 2 < CONNECTIONS_MAX ? files.rlim_cur / 2 : CONNECTIONS_MAX;
     ts->poll_fd = epoll_create1(EPOLL_CLOEXEC);
     ts->shake_fd = epoll_create1(EPOLL_CLOEXEC);
     ts->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -234,29 +235,29 @@ void token_server_start(struct token_server *ts)
 void token_server_take(struct replica *r, int fd)
 {
     struct token_server *ts = r->token_server;
-    struct visitor *v = calloc(1, sizeof *v);
+    struct connection *conn = calloc(1, sizeof *conn);
     struct tls *tls = NULL;
     bool is_taken;
 
-    if (!v || !r->own_key.side || tls_new(r->own_key.side, true, &tls)) {
-        free(v);
+    if (!conn || !r->own_key.side || tls_new(r->own_key.side, true, &tls)) {
+        free(conn);
         close(fd);
         return;
     }
-    v->talk = (struct talk){.fd = fd, .tls = tls};
+    conn->talk = (struct talk){.fd = fd, .tls = tls};
     pthread_mutex_lock(&ts->lock);
     is_taken = !ts->stops && (ts->is_started || start(ts)) && ts->n_arrivals < ARRIVALS_MAX &&
-               ts->n_arrivals < ts->max_visitors / 4;
+               ts->n_arrivals < ts->max_connections / 4;
     if (is_taken) {
-        LL_PREPEND(ts->arrivals, v);
+        LL_PREPEND(ts->arrivals, conn);
         ts->n_arrivals++;
         wake(ts);
     }
     pthread_mutex_unlock(&ts->lock);
     if (is_taken)
         return;
-    talk_close(&v->talk);
-    free(v);
+    talk_close(&conn->talk);
+    free(conn);
 }
 
 void token_server_stop(struct token_server *ts)
@@ -281,8 +282,8 @@ void token_server_free(struct token_server *ts)
         return;
     invariant(!ts->is_started || ts->stops);
     if (ts->is_started)
-        (void)take_mail(ts); /* requests whose visitors have gone */
-    invariant(!ts->visitors);
+        (void)take_mail(ts); /* requests whose connections have gone */
+    invariant(!ts->connections);
     close_descriptors(ts);
     views_forget(&ts->views, INT64_MAX);
     tell_fini(ts);

@@ -140,8 +140,8 @@ static void take_call(void)
     Qfp__Call *call = qfp__call__unpack(NULL, input.len, input.data);
     struct view *view = calloc(1, sizeof *view + sizeof "a/b");
     struct active_token token = {0};
-    struct visitor gone = {
-        .stage = VISITOR_GONE, .token = &token, .views = &view, .n_views = 1, .rev = 1};
+    struct connection gone = {
+        .stage = CONNECTION_GONE, .token = &token, .views = &view, .n_views = 1, .rev = 1};
     struct token_server p = {0};
 
     invariant(view);

@@ -40,7 +40,7 @@ endforeach()
 foreach(function raft_state raft_last_index guard_term guard_settled guard_changing guard_transferring guard_bind loop_call_fresh)
     target_link_options(test_read_lease PRIVATE LINKER:--wrap=${function})
 endforeach()
-foreach(function tls_peer_key store_glance replica_members_line tell_used visitor_send visitor_refuse visitor_end replica_fresh replica_barrier)
+foreach(function tls_peer_key store_glance replica_members_line tell_used connection_send connection_refuse connection_end replica_fresh replica_barrier)
     target_link_options(test_token_expiry PRIVATE LINKER:--wrap=${function})
 endforeach()
 target_link_libraries(test_token_expiry PRIVATE store_kit PkgConfig::OPENSSL)
@@ -50,8 +50,8 @@ foreach(function guard_term guard_commit guard_applied guard_settled guard_voter
     target_link_options(test_tenure PRIVATE LINKER:--wrap=${function})
 endforeach()
 foreach(function replica_barrier replica_lease_renew replica_accepts replica_new_ino
-        replica_submit tell_directories store_leases store_list visitor_send
-        visitor_refuse)
+        replica_submit tell_directories store_leases store_list connection_send
+        connection_refuse)
     target_link_options(test_announce PRIVATE LINKER:--wrap=${function})
 endforeach()
 target_link_libraries(test_announce PRIVATE store_kit PkgConfig::OPENSSL)

@@ -17,7 +17,7 @@
 static struct kit kit;
 static struct token_server server;
 static struct active_token token;
-static struct visitor visitor;
+static struct connection connection;
 static struct token_server_request *answered;
 static Qfp__Put wish;
 static uint8_t id[STORE_KEY_SIZE], value[TOKEN_VALUE_MAX + 1];
@@ -106,13 +106,13 @@ int __wrap_store_list(struct store_reader *r, int64_t at, uint64_t dir, const vo
     return 0;
 }
 
-void __wrap_visitor_send(struct token_server *ts, struct visitor *v, const Qfp__Answer *a)
+void __wrap_connection_send(struct token_server *ts, struct connection *conn, const Qfp__Answer *a)
 {
     snprintf(reply, sizeof reply, "done");
 }
 
-void __wrap_visitor_refuse(struct token_server *ts, struct visitor *v, Qfp__Refusal__Cause cause,
-                           const char *text)
+void __wrap_connection_refuse(struct token_server *ts, struct connection *conn,
+                              Qfp__Refusal__Cause cause, const char *text)
 {
     snprintf(reply, sizeof reply, "%s", text);
 }
@@ -132,7 +132,8 @@ static const char *announce_after(int64_t ns)
     call.put = &wish;
     now_ns += ns;
     *reply = 0;
-    put_begin(&server, &visitor, qfp__call__unpack(NULL, qfp__call__pack(&call, packed), packed));
+    put_begin(&server, &connection,
+              qfp__call__unpack(NULL, qfp__call__pack(&call, packed), packed));
     for (int steps = 0; answered; steps++) {
         struct token_server_request *req = answered;
 
@@ -179,7 +180,7 @@ static int setup(void **state)
     assert_int_equal(kit_put(&kit, tokens, "ci", ""), 0);
     token = (struct active_token){
         .name = "ci", .mod_rev = kit.res.rev, .rules = {.n = 1, .list = &rule}};
-    visitor = (struct visitor){.token = &token};
+    connection = (struct connection){.token = &token};
     server.views.reader = kit.r;
     qfp__put__init(&wish);
     wish.path = "s/f";

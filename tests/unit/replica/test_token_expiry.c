@@ -62,16 +62,17 @@ void __wrap_tell_used(struct token_server *ts, const char *name)
 {
 }
 
-void __wrap_visitor_send(struct token_server *ts, struct visitor *v, const Qfp__Answer *answer)
+void __wrap_connection_send(struct token_server *ts, struct connection *conn,
+                            const Qfp__Answer *answer)
 {
     if (answer->kind_case == QFP__ANSWER__KIND_WELCOME)
         told_expiry_s = answer->welcome->until_s;
 }
 
-void __wrap_visitor_end(struct token_server *ts, struct visitor *v)
+void __wrap_connection_end(struct token_server *ts, struct connection *conn)
 {
-    v->stage = VISITOR_GONE;
-    active_token_leave(ts, v);
+    conn->stage = CONNECTION_GONE;
+    active_token_leave(ts, conn);
 }
 
 bool __wrap_replica_fresh(struct replica *r)
@@ -83,10 +84,10 @@ void __wrap_replica_barrier(struct replica *r, struct replica_request *req)
 {
 }
 
-void __wrap_visitor_refuse(struct token_server *ts, struct visitor *v, Qfp__Refusal__Cause cause,
-                           const char *text)
+void __wrap_connection_refuse(struct token_server *ts, struct connection *conn,
+                              Qfp__Refusal__Cause cause, const char *text)
 {
-    v->is_refused = true;
+    conn->is_refused = true;
 }
 
 #pragma GCC diagnostic pop
@@ -143,7 +144,7 @@ static int teardown(void **state)
     return 0;
 }
 
-static void say_hello(enum secret secret, struct visitor *out)
+static void say_hello(enum secret secret, struct connection *out)
 {
     Qfp__Hello hello = QFP__HELLO__INIT;
     Qfp__Call call = QFP__CALL__INIT;
@@ -152,29 +153,29 @@ static void say_hello(enum secret secret, struct visitor *out)
     hello.name = "ci";
     call.kind_case = QFP__CALL__KIND_HELLO;
     call.hello = &hello;
-    *out = (struct visitor){.stage = VISITOR_WAITS};
+    *out = (struct connection){.stage = CONNECTION_WAITS};
     out->hello = qfp__call__unpack(NULL, qfp__call__pack(&call, packed), packed);
     shown_key = keys[secret];
     server.n_strangers++;
 }
 
-static void connect_with(enum secret secret, struct visitor *out)
+static void connect_with(enum secret secret, struct connection *out)
 {
     say_hello(secret, out);
     active_token_welcome(&server, out);
-    assert_int_equal(out->is_refused, out->stage != VISITOR_SERVED);
+    assert_int_equal(out->is_refused, out->stage != CONNECTION_SERVED);
 }
 
 static bool accepts(enum secret secret)
 {
-    struct visitor connection;
+    struct connection connection;
 
     connect_with(secret, &connection);
     active_token_leave(&server, &connection);
     return !connection.is_refused;
 }
 
-static bool may_stay(const struct visitor *connection)
+static bool may_stay(const struct connection *connection)
 {
     assert_int_equal(active_tokens_check(&server, kit_glance(&kit).rev), 0);
     return connection->token && !connection->token->is_void;
@@ -210,7 +211,7 @@ static void no_grace_period_outlasts_the_token(void **state)
 
 static void an_open_connection_ends_at_the_expiry(void **state)
 {
-    struct visitor connection;
+    struct connection connection;
 
     (void)state;
     connect_with(CURRENT, &connection);
@@ -223,7 +224,7 @@ static void an_open_connection_ends_at_the_expiry(void **state)
 
 static void an_open_connection_ends_when_its_token_changes(void **state)
 {
-    struct visitor connection;
+    struct connection connection;
 
     (void)state;
     connect_with(CURRENT, &connection);
@@ -271,14 +272,14 @@ static void a_token_with_a_bad_line_grants_nothing(void **state)
     }
 }
 
-static struct visitor follower;
+static struct connection follower;
 
 static bool outlasts_round(void)
 {
-    server.visitors = &follower;
-    server.n_visitors = 1;
+    server.connections = &follower;
+    server.n_connections = 1;
     token_server_round(&server);
-    return follower.stage == VISITOR_SERVED;
+    return follower.stage == CONNECTION_SERVED;
 }
 
 static void start_follower(enum secret secret)
@@ -311,7 +312,7 @@ static void a_connection_ends_if_its_member_cannot_learn_of_revocations(void **s
     assert_true(outlasts_round());
     server.barrier.err = QE_TIMEDOUT;
     server.barrier.done(&server.barrier);
-    assert_int_equal(follower.stage, VISITOR_GONE);
+    assert_int_equal(follower.stage, CONNECTION_GONE);
 }
 
 static void set_rights(uint64_t ino, uint32_t uid, uint32_t mode)
@@ -372,7 +373,7 @@ static void a_member_that_lags_admits_nobody_until_it_has_caught_up(void **state
     follower.heard_ns = now_ns;
     follower.barrier = 1;
     assert_false(outlasts_round());
-    assert_int_equal(follower.stage, VISITOR_WAITS);
+    assert_int_equal(follower.stage, CONNECTION_WAITS);
     server.barrier.done(&server.barrier);
     assert_true(outlasts_round());
     active_token_leave(&server, &follower);
