@@ -2,8 +2,10 @@
 set(pages
     tree.md:quorumfs.5
     control.md:quorumfs-control.5
+    control-locks.md:quorumfs-control-locks.5
     guide.md:quorumfs.7
     command.md:quorumfs.8
+    command-data.md:quorumfs-data-commands.8
     command-tree.md:quorumfs-tree-commands.8
     command-follow.md:quorumfs-follow-commands.8
     command-token.md:quorumfs-token-commands.8

@@ -24,6 +24,10 @@ done
 
 fs/manual/tables.sh --check || bad=1
 
+for file in fs/manual/*.md; do
+    (($(wc -w <"$file") <= 6000)) || complain "$file has more than 6,000 words: shorten or split it"
+done
+
 # No word is lost on the way from Markdown to the screen.
 words_of() { tr -cs '[:alnum:]' '\n' | tr '[:upper:]' '[:lower:]' | sort -u; }
 while IFS=: read -r source page; do
@@ -32,10 +36,10 @@ while IFS=: read -r source page; do
     [ -z "$lost" ] || complain "$page lacks these words of $source: $lost"
 done < <(grep -oE '[a-z-]+\.md:[a-z-]+\.[1-8]' fs/manual/CMakeLists.txt)
 
-# has FILE PREFIX WORD...: each word stands in the manual's file, after the prefix.
+# has PATTERN PREFIX WORD...: each word stands in one of these files of the manual, after the prefix.
 has() {
     local word text
-    text=$(<"fs/manual/$1")
+    text=$(find fs/manual -name "$1" -exec cat {} +)
     (($# > 7)) || complain "found only these words to look for in $1: ${*:3}"
     for word in "${@:3}"; do
         grep -qE "$2${word//./\\.}([^[:alnum:]-]|\$)" <<<"$text" ||
@@ -49,7 +53,7 @@ help=$("$quorumfs" help settings)
 mapfile -t words < <(sed -nE '/^Settings of/,$s/^  ([a-z-]+)  +.*/\1/p' <<<"$help")
 has settings.md '^\| [^|]*`' "${words[@]}"
 mapfile -t words < <(sed -nE 's/^    \{\.name = "([^"]+)", \.mode = S_IF.*/\1/p' fs/mount/control/table.c)
-has control.md '^(\| `|### (.*, )?)' "${words[@]}"
+has 'control*.md' '^(\| `|### (.*, )?)' "${words[@]}"
 
 # tables.awk has read the tables as the compiler has: the manual has each usage, option and setting
 # that the program prints. The options that many commands share are described once, by hand.
