@@ -22,7 +22,10 @@ static void drop_old(struct replica *r)
 
     if (aside_save_replaced(r, &why) || successor_drop_old(&r->dir, &why)) {
         pin_translate(&r->dir, &why);
-        log_warn("replica", "the files of the replaced member stay: %s", buf_cstr(&why));
+        log_warn("replica",
+                 "this member has joined again under a new id, but cannot remove its old files in "
+                 "\"replaced\" of the data directory: %s",
+                 buf_cstr(&why));
     } else {
         log_info("replica", "the replacement is complete, and the old files are removed");
     }

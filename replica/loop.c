@@ -389,7 +389,7 @@ void loop_stop(struct replica *r)
         uv_run(&l->uv, UV_RUN_DEFAULT);
     }
     if (!l->abandoned && uv_loop_close(&l->uv))
-        log_warn("replica", "the raft loop still had handles when it was closed");
+        log_warn("replica", "internal error, please report it: the raft loop still had handles when it was closed");
 }
 
 void loop_fini(struct replica *r)

@@ -189,14 +189,15 @@ const char *rewrite_warning(struct replica *r)
     const bool lacks_room = atomic_load(&r->rewrite.lacks_room);
 
     if (atomic_load(&r->scrub.bad_log))
-        return "a file of the log is damaged: do not restart this member until it has dropped it";
+        return "a file of the log is damaged: do not restart this member until it has deleted that "
+               "file";
     if (store_wipe_wanted(r->store) && store_damage(r->store) != STORE_SOUND)
-        return "forgotten history may stay in the data directory while the database is damaged";
+        return "compacted history may stay in the data directory while the database is damaged";
     if (store_wipe_wanted(r->store))
-        return lacks_room ? "forgotten history cannot be wiped: the disk needs space for a copy of "
-                            "the database, and 16M"
-                          : "forgotten history is still being wiped from the data directory";
+        return lacks_room ? "compacted history cannot be wiped: the disk needs space for a copy of "
+                            "the database, and 16M more"
+                          : "compacted history is still being wiped from the data directory";
     return lacks_room && lacks_sums(r) ? "the database has no checksums yet: the disk needs space "
-                                         "for a copy of it, and 16M"
+                                         "for a copy of it, and 16M more"
                                        : NULL;
 }

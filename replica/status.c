@@ -57,7 +57,7 @@ static void find_alarm(struct replica *r, char *out, size_t size)
     else if (atomic_load(&r->disk_full))
         snprintf(out, size, "the disk of the data directory is nearly full: writes are refused");
     else if (r->id.is_reader && store_damage(r->store) != STORE_SOUND)
-        snprintf(out, size, "the database is damaged: what that concerns fails with EIO here, until this reader has fetched another one");
+        snprintf(out, size, "the database is damaged: the affected files fail with EIO here, until this reader has fetched another one");
     else if (atomic_load(&r->disk.majority_is_full))
         snprintf(out, size, "the disks of too many voters are nearly full: writes are refused");
     else if (pin_is_moved(&r->dir))
@@ -247,7 +247,7 @@ static bool is_leader_on_slow_link(struct replica *r, const struct standing_memb
 static void say_why(struct replica *r, const struct standing_member *m, char *out, size_t size)
 {
     if (!is_heard(m) && progress_stall(r) == STALL_LOOP)
-        snprintf(out, size, "this member is blocked itself, so it hears nobody");
+        snprintf(out, size, "this member is blocked itself, so it hears no other member");
     else if (!is_heard(m) && !m->refused && progress_of(r, m->id).is_stalled)
         snprintf(out, size, "%s%sits disk was slow or hung when it was last heard", m->said, *m->said ? "; " : "");
     else if (!is_heard(m) && is_leader_on_slow_link(r, m))

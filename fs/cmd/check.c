@@ -51,8 +51,8 @@ static int check_directory(const char *dir, struct buf *why)
         buf_printf(why, "\"%s\" is damaged: the report names what was found", dir);
     else if (err == QE_FORMAT)
         buf_printf(why,
-                   "\"%s\" was made by another version of quorumfs, which has to check it: the "
-                   "report says what this one met",
+                   "\"%s\" was made by another version of quorumfs, so check it with that version; "
+                   "the report says what this one could not read",
                    dir);
     else if (err && !why->len)
         buf_printf(why, "cannot check \"%s\": %s", dir, qfs_strerror(err));

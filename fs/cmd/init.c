@@ -240,15 +240,15 @@ static int look_at_join(const struct fs_options *o, struct buf *why)
     else if (*o->cluster_list || *o->from)
         buf_printf(why, "--join and %s exclude each other", *o->from ? "--from" : "--cluster");
     else if (o->id_given)
-        buf_printf(why, "--id = %" PRIu32 " cannot be asked for with --join: the cluster gives the new member its id", o->id);
+        buf_printf(why, "--id = %" PRIu32 " cannot be combined with --join: the cluster gives the new member its id", o->id);
     else if (o->n_cluster)
-        buf_printf(why, "%s = %s (%s) is a setting of the cluster: one that is joined has it already", o->cluster[0].name,
+        buf_printf(why, "%s = %s (%s) is a setting of the cluster: a machine that joins cannot set it, so leave it out", o->cluster[0].name,
                    o->cluster[0].value, o->cluster[0].where);
     if (why->len)
         return OPTS_EXIT_USAGE;
     if (o->insecure || replica_is_invitation(o->join) || !is_beyond_loopback(o->join))
         return 0;
-    buf_printf(why, "\"%s\" is no join token: " GET_INVITED "; only a cluster whose members have insecure = yes is joined by an address", o->join);
+    buf_printf(why, "\"%s\" is not a join token: " GET_INVITED "; only a cluster whose members have insecure = yes is joined by an address", o->join);
     return OPTS_EXIT_FAILED;
 }
 
@@ -295,7 +295,7 @@ static int inherit(struct fs_options *o, struct buf *why)
     buf_printf(&path, "%s/quorumfs.conf", o->dir);
     if (!status && access(buf_cstr(&path), F_OK)) {
         if (opts_load(&old, &bad))
-            log_warn("restore", "the settings of \"%s\" are not taken over: %s", o->from, buf_cstr(&bad));
+            log_warn("restore", "the settings of \"%s\" are not copied to the new data directory: %s", o->from, buf_cstr(&bad));
         else
             moves = moves || is_elsewhere(&old);
         for (const char *const *name = fs_options_names(); !bad.len && !status && *name; name++)
@@ -339,7 +339,7 @@ static int look_at_options(struct fs_options *o, struct member_list *l, struct b
         return OPTS_EXIT_USAGE;
     }
     if (*o->bump && *o->join) {
-        buf_printf(why, "--join and --bump-revision exclude each other: a cluster that is joined has its revision already");
+        buf_printf(why, "--join and --bump-revision exclude each other: a machine that joins gets the revision of the cluster");
         return OPTS_EXIT_USAGE;
     }
     if (bump_of(o) < 0) {

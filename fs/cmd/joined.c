@@ -69,7 +69,7 @@ static int read_kind(const char *dir, uint32_t id, unsigned *kind)
     if (!err)
         err = store_fleet_get(reader, id, &row);
     if (err)
-        log_warn("init", "cannot tell what this reader may do: %s",
+        log_warn("init", "cannot tell which rights this reader has: %s",
                  why.len ? buf_cstr(&why) : qfs_strerror(err));
     if (reader)
         store_reader_close(reader);
@@ -83,7 +83,7 @@ static int read_kind(const char *dir, uint32_t id, unsigned *kind)
 static const char *why_no_port(const struct fs_options *o, unsigned kind)
 {
     if (kind & STORE_INVITE_LEAF)
-        return "it was invited as a leaf";
+        return "its join token was created with --leaf";
     if (o->feeds == REPLICA_FEEDS_NONE)
         return "feeds = 0";
     if (*o->listen)

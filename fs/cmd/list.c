@@ -54,7 +54,7 @@ static int take_member(struct member_list *l, char *item, struct buf *why)
             return refuse(why, item, "allowed is ID=HOST:PORT, with an id from 1 to 2147483647");
     }
     if (!value_address(eq ? eq + 1 : item, to))
-        return refuse(why, item, "its address has to be HOST:PORT; an IPv6 address stands in brackets");
+        return refuse(why, item, "its address has to be HOST:PORT; an IPv6 address must be in brackets");
     for (size_t i = 0; i < l->n; i++) {
         if (l->members[i].id == id)
             return refuse(why, item, "its id is in the list twice");
@@ -217,7 +217,7 @@ static void check_secret(struct buf *s, const char *path, struct buf *why)
     if (is_utf16(s))
         buf_printf(why, "\"%s\" is written in UTF-16: save it as UTF-8", path);
     else if (is_damaged(s))
-        buf_printf(why, "the key in \"%s\" is cut or changed: copy the file again from the first member of the list", path);
+        buf_printf(why, "the key in \"%s\" is truncated or changed: copy the file again from the first member of the list", path);
     else if (s->len < SECRET_MIN)
         buf_printf(why, "\"%s\" is too short for a secret: it has %zu bytes, and needs %d", path, s->len, SECRET_MIN);
 }

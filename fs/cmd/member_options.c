@@ -129,7 +129,7 @@ static int take_generic(struct client *c, const char *name, enum generic what)
         break;
     case GENERIC_ROOTS:
         if (geteuid() != 0)
-            return client_usage(c, "mount option \"%s\" is root's", name);
+            return client_usage(c, "mount option \"%s\" can be used only by root", name);
         return hand_on(c, name);
     case GENERIC_KERNEL:
         return hand_on(c, name);

@@ -48,11 +48,10 @@ static const char *kind_text(unsigned kind)
 static void warn_of_kind(const struct replica_known *known)
 {
     if (known->kind && known->line_kind && known->kind != known->line_kind)
-        log_warn(
-            "init",
-            "this reader was invited with \"%s\" and stays so, but the join token was made with "
-            "\"%s\"; to change it, " TO_JOIN_ANEW,
-            kind_text(known->kind), kind_text(known->line_kind), known->id);
+        log_warn("init",
+                 "this reader was invited with \"%s\" and keeps those rights, but the join token "
+                 "was made with \"%s\"; to change it, " TO_JOIN_ANEW,
+                 kind_text(known->kind), kind_text(known->line_kind), known->id);
 }
 
 static void warn_of_setting(const struct fs_options *old, const struct fs_options *o,
@@ -111,7 +110,8 @@ int replace_run(struct fs_options *o, struct buf *why)
             "asked: %s",
             o->dir, buf_cstr(why));
     else if (fit == REPLICA_FIT_SOON)
-        printf("the reader in %s has joined again already; its next start shows that\n", o->dir);
+        printf("the reader in %s has joined again already; that takes effect at its next start\n",
+               o->dir);
     else
         printf("%s is a reader of this cluster already\n", o->dir);
     buf_clear(why);

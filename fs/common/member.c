@@ -71,7 +71,8 @@ static void tell_cut_off(const struct fs_options *opt, struct replica *replica, 
     if (fleet.own.depth)
         return;
     buf_printf(&text,
-               "reader %u reaches no member yet, and keeps trying: .quorum/local shows what it has",
+               "reader %u reaches no member yet, and keeps trying: .quorum/local shows its own "
+               "copy of the tree",
                id);
     log_info("mount", "%s", buf_cstr(&text));
     tell_user(opt, &text);

@@ -207,7 +207,7 @@ int api_server_make(const struct fs_options *opt, struct api_server **out, struc
 
     *out = NULL;
     if (!opts_serves_etcd_api(opt) && opt->etcd_metrics && *opt->etcd_metrics) {
-        buf_printf(why, "etcd-metrics needs the setting etcd beside it");
+        buf_printf(why, "etcd-metrics needs the setting etcd too");
         return QE_INVAL;
     }
     if (!opts_serves_etcd_api(opt) && (!opt->metrics || !*opt->metrics))

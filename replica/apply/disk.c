@@ -162,7 +162,7 @@ static void look(struct replica *r, int64_t now)
 static bool next_fits(struct replica *r)
 {
     if (atomic_load(&r->disk.free) < NEXT_BYTES && dir_ballast_release(&r->dir)) {
-        log_warn("replica", "gave up the ballast of \"%s\"", r->dir.pin.name);
+        log_warn("replica", "the disk of \"%s\" is nearly full: the daemon has released its reserved space; free some disk space", r->dir.pin.name);
         look(r, clock_boottime_ns());
     }
     return atomic_load(&r->disk.free) >= NEXT_BYTES;
@@ -176,10 +176,11 @@ void disk_prepare(struct replica *r)
     find_quota(r);
     look(r, clock_boottime_ns());
     if (atomic_load(&r->disk.free) >= 0 && atomic_load(&r->disk.free) < SHORT_BYTES && dir_ballast_release(&r->dir)) {
-        log_warn("replica", "the disk of \"%s\" is nearly full: gave up the ballast to start", r->dir.pin.name);
+        log_warn("replica", "the disk of \"%s\" is nearly full: the daemon has released its reserved space in order to start; "
+                            "free some disk space", r->dir.pin.name);
         look(r, clock_boottime_ns());
     } else if (ballast_err) {
-        log_warn("replica", "no disk space for the ballast in \"%s\"", r->dir.pin.name);
+        log_warn("replica", "no disk space for an emergency reserve in \"%s\": free some disk space", r->dir.pin.name);
     }
 }
 

@@ -73,7 +73,7 @@ static void begin(struct replica *r, uint32_t from)
     in->tries = 0;
     err = fetch_init(&in->fetch, r->dir.path, r->id.cluster_id, ++in->tickets);
     if (err) {
-        give_up(r, "a file for it", err);
+        give_up(r, "cannot create a file for it", err);
         return;
     }
     log_info("replica", "%s: fetching the database of member %" PRIu32 " needed=%" PRIu64,
@@ -232,7 +232,7 @@ static int switch_store(struct replica *r, struct buf *why)
     if (!err && FAILPOINT("replica.install.committed"))
         err = QE_IO;
     if (!err && (in->fetch.what.applied < pos.applied || in->fetch.what.rev < before.rev)) /* open files and watchers cannot go back */
-        err = buf_printf(why, "the cluster is at an earlier revision than this reader was: mount again, and it serves that one") ? QE_NOMEM : QE_STALE;
+        err = buf_printf(why, "the cluster is at an earlier revision than this reader was: mount again to serve the cluster's revision") ? QE_NOMEM : QE_STALE;
     if (!err)
         err = store_switch(r->store, why);
     if (!err)
@@ -253,7 +253,7 @@ static int switch_store(struct replica *r, struct buf *why)
     if (err == QE_STALE && r->opt.installed)
         r->opt.installed(r->opt.data, in->fetch.what.rev);
     else if (err && err != QE_STALE)
-        log_warn("replica", "not all watchers were told of what the database brought: %s", qfs_strerror(err));
+        log_warn("replica", "some watchers were not told of the changes in the database that was fetched, so restart them: %s", qfs_strerror(err));
     log_info("replica", "the database of member %" PRIu32 " is installed applied=%" PRIu64 " revision=%" PRId64, in->from, in->fetch.what.applied,
              in->fetch.what.rev);
     return 0;
@@ -286,7 +286,7 @@ static void make_room(struct replica *r, int64_t bytes, int64_t free_bytes)
 
     if (r->id.is_reader || own == 0 || free_bytes + own < bytes + INSTALL_SPARE_BYTES)
         return;
-    log_warn("replica", "the copy does not fit beside the database in \"%s\": that one is removed first", r->dir.pin.name);
+    log_warn("replica", "the new copy does not fit beside the database in \"%s\": the old database is removed first", r->dir.pin.name);
     atomic_store(&r->applier.discards, true);
     (void)applier_push(r, &(struct applier_item){.kind = APPLIER_UPKEEP});
 }
@@ -341,7 +341,7 @@ static void take_piece(struct replica *r, const Qfs__CopyPiece *m, const void *d
         return;
     }
     if (err) {
-        give_up(r, "a piece of it", err);
+        give_up(r, "cannot get or store a part of it", err);
         return;
     }
     in->tries = 0;

@@ -104,7 +104,10 @@ static bool wait_for_room(struct replica *r)
 {
     store_shrink_wal(r->store);
     if (dir_ballast_release(&r->dir)) {
-        log_warn("replica", "gave up the ballast of \"%s\" for the database", r->dir.pin.name);
+        log_warn("replica",
+                 "the disk of \"%s\" is nearly full: the daemon has released its reserved space "
+                 "for the database; free some disk space",
+                 r->dir.pin.name);
         atomic_store(&r->disk_full, true);
         return true;
     }

@@ -57,7 +57,7 @@ static void reserved_cb(struct replica_request *req, int err, int64_t rev, uint6
     request_join(&waiting, &n->waiting);
     pthread_mutex_unlock(&n->lock);
     if (err && err != QE_SHUTDOWN)
-        log_warn("replica", "cannot reserve inode numbers: %s", qfs_strerror(err));
+        log_warn("replica", "cannot reserve inode numbers: %s; creating files may fail meanwhile", qfs_strerror(err));
     if (more)
         ask(r);
     serve_note(r, err);

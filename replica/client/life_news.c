@@ -25,7 +25,8 @@ void life_news_feed(struct replica *r, const struct store_life_event *e, size_t 
     err = feed_add(f, e, n);
     pthread_mutex_unlock(&f->lock);
     if (err)
-        member_fail(r, "out of memory: what became of leases is not known any more");
+        member_fail(r, "out of memory: the daemon can no longer keep track of leases; start it "
+                       "again with more memory");
     loop_wake(r);
 }
 
@@ -128,7 +129,8 @@ void life_news_take(struct replica *r, int64_t now_ns)
         keepalive_news(r, &r->life_news.out[i]);
     }
     if (err)
-        member_fail(r, "out of memory: what became of leases is not known any more");
+        member_fail(r, "out of memory: the daemon can no longer keep track of leases; start it "
+                       "again with more memory");
     r->life_news.seen = applied;
 }
 

@@ -85,7 +85,7 @@ static void session_cb(struct replica_request *req, int err, int64_t rev, uint64
         return;
     }
     if ((raise && !r->id.is_reader) || err == QE_NOMEM || (err == QE_DISKFULL && news)) /* QE_TIMEDOUT is also what a member hears that stops without a quorum */
-        log_warn("replica", "there is no session yet: %s", qfs_strerror(err));
+        log_warn("replica", "there is no session yet: %s; writes and locks on this machine have to wait for one", qfs_strerror(err));
     if (raise) {
         submit_raise_nonce(r, ino);
         serve_begin(r);

@@ -72,6 +72,8 @@ void member_fail_outdated(struct replica *r, uint32_t by, const char *said)
 void member_note_unfit(struct replica *r, const char *why)
 {
     if (starts_unfit(&r->starts, &r->dir, why))
-        log_warn("replica", "cannot note in \"%s\" that it must not be started any more",
-                 r->dir.pin.name);
+        log_warn(
+            "replica",
+            "cannot mark the data directory \"%s\" as unusable: do not start a daemon on it again",
+            r->dir.pin.name);
 }

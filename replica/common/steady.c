@@ -110,7 +110,8 @@ void steady_look(struct steady *s)
         s->since_ns = 0;
         atomic_store(&s->offset_ns, is);
     } else if (s->since_ns == 0 || far_apart(is, s->other_ns, slack_ms)) {
-        log_warn("replica", "the clock has jumped by %" PRId64 " s: that counts if it lasts for %d minutes", (is - counts) / (1000 * MS),
+        log_warn("replica", "the clock has jumped by %" PRId64 " s: the new time is used only if it lasts for %d minutes; check "
+                            "the NTP service", (is - counts) / (1000 * MS),
                  STEADY_SETTLE_MS / 60000);
         s->other_ns = is;
         s->since_ns = now;

@@ -212,7 +212,7 @@ static void check_fit(struct report *r, const struct store_summary *s)
     bool fits = !r->log_is_refused;
 
     if (r->id_known && (memcmp(p->cluster_id, r->id.cluster_id, sizeof p->cluster_id) != 0 || p->epoch != r->id.epoch)) {
-        say(r, "the database and raft/epoch do not belong together");
+        say(r, "the database and the file raft/epoch do not belong together");
         fits = false;
     }
     if (r->id.is_reader) {
@@ -220,7 +220,7 @@ static void check_fit(struct report *r, const struct store_summary *s)
         return;
     }
     if (p->applied < r->snapshot_index) {
-        say(r, "the database is at index %" PRIu64 ", but the log was cut at %" PRIu64, p->applied, r->snapshot_index);
+        say(r, "the database is at index %" PRIu64 ", but the raft log begins only after %" PRIu64, p->applied, r->snapshot_index);
         fits = false;
     }
     if (p->term > r->meta_term) {

@@ -36,12 +36,12 @@
 
 /* What to do about a damaged one, for the end of a sentence. Of several members none may come
  * back older than it was: the others refuse it. */
-#define DIR_REMEDY "keep this data directory; one of several members is removed, and joins again with init --join; of a cluster of one put back a copy of the whole data directory"
+#define DIR_REMEDY "keep this data directory; in a cluster of several, remove this member and use quorumfs join; in a cluster of one, put back a copy of the whole data directory"
 /* A copy that was made while the member wrote has a database that is ahead of its log. */
 #define DIR_REMEDY_COPY DIR_REMEDY \
-    "; if all you have is a copy that was made while quorumfs ran, move its \"raft\" directory away and make a new cluster of it with init NEWDIR --from"
+    "; if all you have is a copy that was made while quorumfs ran, move its \"raft\" directory away and run quorumfs restore COPY NEWDIR"
 /* For the database of a cluster of one. */
-#define DIR_REMEDY_SAVE "first get them out with init NEWDIR --from this directory"
+#define DIR_REMEDY_SAVE "first save those changes with quorumfs restore DIR NEWDIR"
 #define DIR_REMEDY_BACKUP "see \"Restore a backup\" in quorumfs(7)"
 /* What to do about a full disk. */
 #define DIR_REMEDY_ROOM "free disk space there and mount again"

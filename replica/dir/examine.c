@@ -111,7 +111,7 @@ static int read_markers(struct plan *p)
         if (!p->marker && !err)
             p->marker = m.index;
         if (err == QE_CORRUPT)
-            decide(it, REMOVE, "it is damaged, and there is a newer marker");
+            decide(it, REMOVE, "it is damaged, and there is a newer raft snapshot");
         buf_clear(p->why);
     }
     return 0;
@@ -160,7 +160,7 @@ static void plan_unclosed(struct plan *p)
     first = after->file.first - gap->n_entries;
     if (before ? first == before->file.last + 1 && gap->first_term >= before->scan.last_term
                : first <= p->marker + 1)
-        close_first_open(p, first, "that had failed before");
+        close_first_open(p, first, "an earlier attempt to close it had failed");
 }
 
 static int find_command(void *data, const struct segment_entry *e)
@@ -242,7 +242,8 @@ static int plan_open(struct plan *p)
         if (s->n_entries && p->open > p->items && s->first_term < p->open[-1].scan.last_term)
             return refuse_file(p, it, "it is older than the closed segments");
         if (torn && s->n_entries > 0)
-            return refuse_file(p, torn, "its last entries are cut, but a later segment goes on");
+            return refuse_file(p, torn,
+                               "its last entries are truncated, but a later log file follows");
         if (s->is_at_end && s->used_bytes == 0 && follows_unused(p, it))
             it->scan.tail = SEGMENT_TORN;
         else if (s->is_at_end && !has_entries_after(p, it))
@@ -328,7 +329,7 @@ static int measure(const struct plan *p, uint64_t wanted, struct extent *out)
         return 0;
     buf_printf(p->why,
                "the log in \"%s\" is damaged: it ends at index %" PRIu64
-               ", before its marker at %" PRIu64,
+               ", before its snapshot at %" PRIu64,
                p->dir, out->last, p->marker);
     return QE_CORRUPT;
 }

@@ -474,6 +474,7 @@ int log_files_load(const char *dir, segment_entry_cb cb, void *data, struct log_
     free(files);
     if (err || (out->first <= out->marker.index + 1 && out->next > out->marker.index))
         return err;
-    buf_printf(why, "its entries do not meet its marker at %" PRIu64, out->marker.index);
+    buf_printf(why, "its entries do not continue from its snapshot at index %" PRIu64,
+               out->marker.index);
     return QE_CORRUPT;
 }

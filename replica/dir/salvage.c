@@ -24,7 +24,7 @@
 
 enum { BATCH_ENTRIES = 32, BATCH_BYTES = 256 << 10 /* in one SQLite transaction */, FILE_BYTES_MAX = 256 << 20 };
 
-#define REMEDY "begin with the directory of another member, or with a copy of this one that has no \"raft\": then what only the log has is lost"
+#define REMEDY "restore from the directory of another member, or from a copy of this one without \"raft\", which loses the writes that are only in the raft log"
 
 struct reading {
     struct store *s;
@@ -200,9 +200,9 @@ static int read_segments(struct reading *r, const char *copy, const struct segme
         if (err && r->why->len == 0)
             buf_printf(r->why, "cannot read \"%s/%s\": %s", r->raft, files[i].name, qfs_strerror(err));
         if (!err && torn && scan.n_entries > 0)
-            err = refuse(r->why, "\"%s/%s\" is damaged: its last entries are cut, but \"%s\" goes on after them", r->raft, torn, files[i].name);
+            err = refuse(r->why, "\"%s/%s\" is damaged: its last entries are truncated, but \"%s\" goes on after them", r->raft, torn, files[i].name);
         if (!err && scan.tail == SEGMENT_DAMAGED)
-            err = refuse(r->why, "the log of \"%s\" is damaged behind index %" PRIu64 ": \"%s\": %s; its database has applied %" PRIu64, r->raft,
+            err = refuse(r->why, "the log of \"%s\" is damaged after index %" PRIu64 ": \"%s\": %s; its database has applied %" PRIu64, r->raft,
                          r->next - 1, files[i].name, scan.detail, r->pos.applied);
         if (err == QE_CORRUPT && scan.is_at_end && r->next > r->pos.applied &&
             files[i].kind == SEGMENT_OPEN && (i + 1 == n || files[i + 1].kind != SEGMENT_OPEN))
@@ -238,8 +238,8 @@ static int read_log(struct reading *r, const char *copy)
         err = refuse(r->why, "the log in \"%s\" was cut at index %" PRIu64 ", but the database has applied %" PRIu64 " only: what lies between is missing",
                      r->raft, marker.index, r->pos.applied);
     if (!err && r->end < r->pos.applied && marker.index < r->pos.applied && r->pos.installed_at != r->pos.applied)
-        err = refuse(r->why, "the log in \"%s\" ends at index %" PRIu64 ", but the database has applied %" PRIu64 ": a part of the log is lost, and "
-                     "what it has may be something else", r->raft, r->end, r->pos.applied);
+        err = refuse(r->why, "the log in \"%s\" ends at index %" PRIu64 ", but the database has applied %" PRIu64 ": a part of "
+                             "the log is lost, and the rest may not belong to this database", r->raft, r->end, r->pos.applied);
     free(files);
     return err;
 }
@@ -250,7 +250,7 @@ static int belongs(const struct salvage *v, const struct store_position *pos, bo
     int err = dir_identity_read(v->source, &id, why);
 
     if (err == QE_CORRUPT)
-        return refuse(why, "\"%s/epoch\" is missing or damaged, which says whose log this is", v->source->raft);
+        return refuse(why, "\"%s/epoch\" is missing or damaged, so the raft log cannot be matched to the database", v->source->raft);
     if (!err && (id.epoch != pos->epoch || memcmp(id.cluster_id, pos->cluster_id, sizeof id.cluster_id) != 0))
         return refuse(why, "the database in \"%s\" and its \"raft\" directory do not belong together", v->source->path);
     *is_reader = id.is_reader;
@@ -270,13 +270,15 @@ int salvage_apply(void *data, struct store *s, struct buf *why)
         return QE_NOMEM;
     store_position(s, &r.pos);
     if (stat(v->source->raft, &st) && errno == ENOENT) {
-        log_warn("restore", "there is no \"%s\": what the log had and the database has not is not in the new cluster", v->source->raft);
+        log_warn("restore", "there is no \"%s\": the new cluster lacks any writes that were only in the raft log, and not yet in "
+                            "the database", v->source->raft);
         free(copy);
         return 0;
     }
     err = belongs(v, &r.pos, &is_reader, why);
     if (!err && is_reader) {
-        log_warn("restore", "\"%s\" is a reader's: what had not come to it is not in the new cluster", v->source->path);
+        log_warn("restore", "\"%s\" is a reader's data directory: the new cluster lacks any writes that had not reached that "
+                            "reader", v->source->path);
         free(copy);
         return 0;
     }

@@ -369,7 +369,7 @@ static void judge_closed(const struct segment_file *file, struct segment_scan *o
         snprintf(out->detail, sizeof out->detail, "the entries at byte %" PRIu64 " are damaged",
                  out->tail == SEGMENT_TORN ? out->bad_at : out->used_bytes);
     else if (out->n_entries != file->last - file->first + 1)
-        snprintf(out->detail, sizeof out->detail, "it holds %" PRIu64 " entries", out->n_entries);
+        snprintf(out->detail, sizeof out->detail, "it holds %" PRIu64 " entries, which does not match its name", out->n_entries);
     else
         return;
     out->tail = SEGMENT_DAMAGED;

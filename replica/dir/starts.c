@@ -119,7 +119,7 @@ int starts_unfit(struct starts *s, const struct dir *d, const char *why)
     struct buf ignored = {0};
     int err;
 
-    snprintf(s->unfit, sizeof s->unfit, "%s", *why ? why : "the others refuse it");
+    snprintf(s->unfit, sizeof s->unfit, "%s", *why ? why : "the other members refuse it");
     err = save(s, d, &ignored);
     buf_fini(&ignored);
     return err;

@@ -60,7 +60,7 @@ static void note_result(struct writer *w, enum writer_kind kind, int err, struct
 {
     static const char *const what[] = {[WRITER_APPEND] = "writing the log",
                                        [WRITER_TRUNCATE] = "truncating the log",
-                                       [WRITER_MARK] = "writing a marker snapshot",
+                                       [WRITER_MARK] = "writing a raft snapshot",
                                        [WRITER_CLOSE] = "closing a segment of the log"};
 
     if (err && !w->failure.err) {

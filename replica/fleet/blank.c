@@ -193,7 +193,7 @@ int blank_make(struct replica *r, struct buf *why)
 
     if (sound) {
         pin_translate(&r->dir, why);
-        log_error("replica", "this reader gives up its database, and fetches another one: %.*s",
+        log_error("replica", "this reader discards its database, and fetches another one: %.*s",
                   (int)strcspn(buf_cstr(why), "\n;"), buf_cstr(why));
         buf_clear(why);
         err = dir_remove_database(r->dir.path, why);

@@ -31,7 +31,8 @@
 #include "replica/relay/relay.h"
 
 enum { FLEET_POINTS = 16 };
-#define FLEET_REMEDY_ROOM "raise feeds on the members, or add readers that relay changes"
+#define FLEET_REMEDY_ROOM \
+    "raise the setting feeds on the members, or add readers that relay changes"
 
 struct fleet_top {
     struct replica_request barrier; /* for the questions of readers */

@@ -92,8 +92,8 @@ static void fetch_copy(void *data, uint64_t needed, bool astray)
     struct replica *r = data;
 
     if (astray && !fleet_reader_is_damaged(r))
-        log_error("relay", "the state of this reader is not that of the cluster: it serves nothing "
-                           "until it has the database of a member");
+        log_error("relay", "the data of this reader differs from the cluster's: it serves nothing "
+                           "until it has fetched the database of a member");
     r->install.replaces = astray;
     install_wanted(r, r->fleet.relay.parent.peer.id, needed);
 }

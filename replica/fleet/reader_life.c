@@ -79,8 +79,8 @@ static void find_warning(struct replica *r, int64_t now_ns, char *out, size_t si
                  n->parent.link ? "" : f->said);
     else if (n->astray)
         snprintf(out, size,
-                 "the state of this reader is not that of the cluster: it serves "
-                 "nothing until it has the database of a member");
+                 "the data of this reader differs from the cluster's: it serves nothing until it "
+                 "has fetched the database of a member");
     else if (n->stream == RELAY_COPIES && r->install.wants_bytes)
         snprintf(out, size,
                  "this reader is far behind, and its disk has no space for a copy of the database: "
@@ -94,12 +94,14 @@ static void find_warning(struct replica *r, int64_t now_ns, char *out, size_t si
         snprintf(out, size,
                  "no machine has capacity to relay changes to this reader: " FLEET_REMEDY_ROOM);
     else if (!n->parent.link)
-        snprintf(out, size, "this reader has no way to a member%s%s", *f->said ? ": " : "",
+        snprintf(out, size, "this reader cannot reach any member%s%s", *f->said ? ": " : "",
                  f->said);
     else if (!relay_has_way(n))
-        snprintf(out, size, "this reader has no way to a leader: its parent %" PRIu32 " %s",
+        snprintf(out, size,
+                 "this reader cannot reach the leader: machine %" PRIu32
+                 ", which relays changes to it, %s",
                  n->parent.peer.id,
-                 n->parent.rooted && n->news.leader ? "is silent" : "has none either");
+                 n->parent.rooted && n->news.leader ? "is silent" : "cannot reach it either");
 }
 
 static void show(struct replica *r, int64_t now_ns)
@@ -222,9 +224,10 @@ void fleet_reader_beat(struct replica *r, int64_t now_ns)
     const bool full = atomic_load(&r->applier.needs_room) || f->reader.no_room_ns;
 
     if (atomic_exchange(&r->disk_paused, full) != full && full)
-        log_error("relay",
-                  "the disk of \"%s\" is full: no changes are taken until there is disk space",
-                  r->dir.pin.name);
+        log_error(
+            "relay",
+            "the disk of \"%s\" is full: this reader receives no changes until there is disk space",
+            r->dir.pin.name);
     sockets_tick(r, now_ns);
     note_room(r);
     compare_state(r);

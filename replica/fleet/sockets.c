@@ -99,7 +99,7 @@ static bool is_trusted(const struct relay_link *l, uint32_t *member, char *text,
         snprintf(text, size, "it belongs to another cluster; after a restore, join again");
         return false;
     }
-    snprintf(text, size, "another one answers there");
+    snprintf(text, size, "another machine answers there");
     if (member_table_judge(&r->members, r->id.cluster_id, chain, n, text, size) != TRUST_MEMBER)
         return false;
     *member = chain[0].name.member;
@@ -134,7 +134,10 @@ static void note_failure(const struct relay_link *l, const char *why)
     snprintf(f->said, sizeof f->said, "%s at \"%.60s\": %.100s", who, l->peer.address, why);
     text_mask_string(f->said, TEXT_ASCII);
     if (l == f->relay.parent.link)
-        log_warn("relay", "the parent is lost: %s", f->said);
+        log_warn(
+            "relay",
+            "this reader has lost the machine that relays changes to it, and looks for another: %s",
+            f->said);
     else if (is_foreign && !f->told_foreign)
         log_warn("relay", "%s", f->said);
     f->told_foreign = f->told_foreign || is_foreign;

@@ -12,7 +12,7 @@ enum {
     HURRY_DIVISOR = 2,    /* of marker_bytes, when the disk is low */
     TRAILING_DIVISOR = 8, /* of marker_bytes: what is kept for followers that are a little behind */
 };
-static const char WRITING[] = "writing a marker snapshot";
+static const char WRITING[] = "writing a raft snapshot";
 
 int guard__copy_metadata(const struct guard *g, struct raft_snapshot_metadata *out)
 {

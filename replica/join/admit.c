@@ -64,7 +64,7 @@ static void find_obstacle(struct replica *r, const Qfs__JoinRequest *m, char *te
     if (*m->reader)
         return; /* no member calls it */
     if (!store_address_ok(m->address) || !*member_address(m->address, NULL)) {
-        snprintf(text, size, "\"%.100s\" is no address that the members can reach", m->address);
+        snprintf(text, size, "\"%.100s\" is not an address that the members can reach", m->address);
         return;
     }
     if (member_table_copy(&r->members, &rows, &n, &next)) {
@@ -148,7 +148,7 @@ static void begin(struct replica *r, struct peer_guest *g, const Qfs__JoinReques
     if (!*text && peer_guest_tls(g) && !authority_accepts(r->authority.pki, peer_guest_tls(g), m->address, why, sizeof why))
         snprintf(text, sizeof text, "member %" PRIu32 " refuses: %s", r->id.member_id, why);
     if (*text || !a) {
-        refuse(g, *text ? QE_INVAL : QE_BUSY, *text ? text : "too many others are joining");
+        refuse(g, *text ? QE_INVAL : QE_BUSY, *text ? text : "too many other machines are joining");
         return;
     }
     a->r = r;
@@ -210,7 +210,7 @@ static const char *why_not(const struct admission *a)
     if (a->replacement.old_id && a->replacement.reason)
         return a->replacement.reason;
     if (a->err == QE_PERM && a->has_keys)
-        return a->is_reader ? "this is no join token for readers" : "this is no join token for members";
+        return a->is_reader ? "this is not a join token for readers" : "this is not a join token for members";
     return a->err == QE_STALE ? "the join token was used, or has expired" : qfs_strerror(a->err);
 }
 

@@ -82,7 +82,7 @@ static void read_again(uv_work_t *work)
     pki_dates(a->read, &dates);
     for (size_t i = 0; i < dates.n && !a->why.len; i++)
         if (dates.chain[i].from > time(NULL))
-            buf_printf(&a->why, "the certificate \"%s\" has not begun by the clock of this machine", dates.chain[i].subject);
+            buf_printf(&a->why, "the certificate \"%s\" is not valid yet by the clock of this machine", dates.chain[i].subject);
 }
 
 /* The files are written one after the other, so they may not fit for a moment: that is said when it is still so at the next look. */

@@ -163,7 +163,7 @@ static int make_identity(const struct replica_init *init, struct store_initial *
     if (!err)
         err = init_random(&id->epoch, sizeof id->epoch);
     if (err) {
-        buf_printf(why, "cannot make an identity: %s", err == QE_IO ? strerror(errno) : qfs_strerror(err));
+        buf_printf(why, "cannot generate the ids of the new cluster: %s", err == QE_IO ? strerror(errno) : qfs_strerror(err));
         return err;
     }
     id->epoch &= INT64_MAX; /* SQLite's integers are signed */
@@ -239,7 +239,7 @@ static int make_all(struct dir *d, const struct dir_identity *id, const struct s
     if (!err && FAILPOINT("replica.init.raft"))
         err = QE_IO;
     if (!err && dir_ballast_make(d))
-        log_warn("replica", "no disk space for the ballast in \"%s\"", d->path);
+        log_warn("replica", "no disk space for an emergency reserve in \"%s\": free some disk space", d->path);
     if (!err && k->key)
         err = init_save_keys(d, "", k, why);
     if (!err)
@@ -262,7 +262,7 @@ static int lock_source(const struct replica_init *init, struct dir *source, stru
     if (!init->from || stat(init->from, &st) || !S_ISDIR(st.st_mode))
         return 0; /* a file, or missing: store says so */
     if (init->n_members) {
-        buf_printf(why, "each member of a list needs the same file to begin with, not a directory: \"%s\"", init->from);
+        buf_printf(why, "with --cluster, each member has to restore the same backup file, not a directory: \"%s\"", init->from);
         err = QE_INVAL;
     } else if (dir_state(init->from, &what) != REPLICA_DIR_READY) {
         buf_printf(why, "there is no cluster in \"%s\"", init->from);

@@ -102,7 +102,7 @@ static void greet(void *data)
     int err;
 
     if (j->side && !invite_names(&j->invite, chain, tls_chain(link_tls(j->link), chain))) {
-        end(j, QE_PERM, "another one answers there than the join token names", NULL);
+        end(j, QE_PERM, "the machine that answers there is not the one that the join token names", NULL);
         return;
     }
     if (!authority_accepts(j->pki, link_tls(j->link), j->at, text, sizeof text)) {
@@ -160,11 +160,11 @@ static void take_welcome(struct join *j, const Qfs__Welcome *w)
     } else if (w->refusal) {
         end(j, QE_INVAL, "the member refused", w->text);
     } else if (j->id.is_reader && w->can < STORE_FLEET_LEVEL) {
-        end(j, QE_INVAL, "its release knows no readers", NULL);
+        end(j, QE_INVAL, "its release does not support readers", NULL);
     } else if (j->old && !w->position) {
         end(j, QE_INVAL, "it has to be upgraded to 0.6.0 first", NULL);
     } else if (w->cluster_id.len != sizeof j->id.cluster_id) {
-        end(j, QE_CORRUPT, "the member did not say which cluster it is of", NULL);
+        end(j, QE_CORRUPT, "the member did not say which cluster it belongs to", NULL);
     } else {
         memcpy(j->id.cluster_id, w->cluster_id.data, sizeof j->id.cluster_id);
         link_trust(j->link, 1u << FRAME_PEER | 1u << FRAME_WELCOME);
@@ -181,7 +181,7 @@ static void take_id(struct join *j, const Qfs__JoinAnswer *m)
         return;
     }
     if (m->err || m->id == 0 || m->id > STORE_MEMBER_ID_MAX) {
-        end(j, m->err < 0 ? m->err : QE_CORRUPT, "the cluster does not take it in", m->text);
+        end(j, m->err < 0 ? m->err : QE_CORRUPT, "the cluster does not admit this machine", m->text);
         return;
     }
     j->id.member_id = m->id;
@@ -263,7 +263,7 @@ static void frame_arrived(void *data, struct frame *f)
         if (w)
             take_welcome(j, w);
         else
-            end(j, QE_CORRUPT, "the other side is no member of quorumfs", NULL);
+            end(j, QE_CORRUPT, "the other side is not a member of a quorumfs cluster", NULL);
         qfs__welcome__free_unpacked(w, NULL);
     } else {
         Qfs__PeerMessage *m = qfs__peer_message__unpack(NULL, f->head_len, f->head);
@@ -271,7 +271,7 @@ static void frame_arrived(void *data, struct frame *f)
         if (m)
             take_message(j, m, f);
         else
-            end(j, QE_CORRUPT, "the other side sent what no member sends", NULL);
+            end(j, QE_CORRUPT, "the other side sent an invalid message", NULL);
         qfs__peer_message__free_unpacked(m, NULL);
     }
 }
@@ -481,7 +481,7 @@ static int make_all(struct join *j, struct dir *d)
     if (!err && FAILPOINT("replica.join.raft"))
         err = QE_IO;
     if (!err && !j->id.is_reader && dir_ballast_make(d))
-        log_warn("replica", "no disk space for the ballast in \"%s\"", d->path);
+        log_warn("replica", "no disk space for an emergency reserve in \"%s\": free some disk space", d->path);
     if (!err)
         err = store_stage_commit(d->path, j->fetch.name, j->fetch.what.applied, j->id.epoch, j->why);
     if (!err && FAILPOINT("replica.join.committed"))

@@ -106,7 +106,7 @@ int own_key_open(struct replica *r, struct buf *why)
     if (err == QE_CRYPTO)
         buf_printf(why, "cannot use the key of this member (Ed25519) for TLS 1.3: %s", qfs_strerror(err));
     else if (err)
-        buf_printf(why, "the key of this member cannot be read from \"%s/" DIR_KEYS "\", and the others let it in by that alone: %s; " DIR_REMEDY, r->dir.path,
+        buf_printf(why, "the key of this member cannot be read from \"%s/" DIR_KEYS "\", and the others refuse it without that key: %s; " DIR_REMEDY, r->dir.path,
                    err == QE_NOENT ? "the file is missing" : qfs_strerror(err));
     return err;
 }
@@ -160,7 +160,7 @@ static void make(struct replica *r)
         err = use(r);
     if (err) {
         pin_translate(&r->dir, &why);
-        log_warn("replica", "this member has no new key: %s", why.len ? buf_cstr(&why) : qfs_strerror(err));
+        log_warn("replica", "this member cannot create a new key: %s", why.len ? buf_cstr(&why) : qfs_strerror(err));
         keys_fini(&o->keys);
         o->keys = old;
         o->side = old_side;
@@ -253,7 +253,8 @@ int replica_new_key(struct replica *r, replica_key_check check, void *data, stru
     if (r->id.is_reader)
         return QE_PERM;
     if (atomic_load(&o->n_needed) >= KEYS_CHAIN_MAX) {
-        buf_printf(why, "member %" PRIu32 " has had many keys that not all members have heard of: start those that are offline, or remove them", r->id.member_id);
+        buf_printf(why, "member %" PRIu32 " cannot replace its key again until all members know its recent keys: start those "
+                        "that are offline, or remove them", r->id.member_id);
         return QE_BUSY;
     }
     err = check && drops_rev >= 0 ? check(data, drops_rev, why) : 0;

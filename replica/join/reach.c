@@ -191,7 +191,7 @@ void reach_find(struct replica *r, char *out, size_t size)
         if (rows[i].id != r->id.member_id && *rows[i].address)
             (void)replica_own_address(rows[i].address, r->opt.listen, out, size, &why);
     if (why.len)
-        log_warn("replica", "%s: the others are not told where this member is; the setting advertise does", buf_cstr(&why));
+        log_warn("replica", "%s: the others are not told this member's address; give it in the setting advertise", buf_cstr(&why));
     free(rows);
     buf_fini(&why);
 }

@@ -85,7 +85,7 @@ static void on_up(void *data)
     char text[160];
 
     if (!invite_names(&p->invite, chain, n))
-        on_down(p, "another one answers there than the join token names");
+        on_down(p, "the machine that answers there is not the one that the join token names");
     else if (!authority_accepts(p->pki, link_tls(p->link), p->at, text, sizeof text))
         on_down(p, text);
     else if (memcmp(chain[0].name.cluster, p->id.cluster_id, sizeof p->id.cluster_id) != 0)
@@ -208,7 +208,7 @@ static int examine(struct probe *p, const struct replica_join *join)
     if (!err)
         err = dir_identity_read(&p->dir, &p->id, p->why);
     if (!err && !p->id.is_reader) {
-        buf_printf(p->why, "\"%s\" is the directory of a member: only a reader's is replaced",
+        buf_printf(p->why, "\"%s\" is the directory of a member: --replace works only for a reader",
                    join->dir);
         err = QE_PERM;
     }

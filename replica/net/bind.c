@@ -91,7 +91,7 @@ static void warn_of_unreached(const struct resolved *r)
     if (address_is_loopback(address_at(r, 0)))
         log_warn("peer",
                  "\"%s\" is a loopback address on this machine: other machines do not reach it; "
-                 "with listen = 0.0.0.0:%s and advertise = %s:%s they do ([::] for IPv6 too)",
+                 "with listen = 0.0.0.0:%s and advertise = %s:%s they can ([::] for IPv6 too)",
                  host, port, host, port);
     else if (r->n > 1)
         log_warn("peer",

@@ -77,9 +77,9 @@ static int check_header(struct frame_reader *r, const char **why)
     else if (crc32c(0, r->header, 20) != le32_get(r->header + 20))
         *why = "the checksum of a header is wrong";
     else if (type >= 32 || !(r->types & 1u << type))
-        *why = "a frame of a kind that is not due";
+        *why = "it sent a message of an unexpected kind";
     else if (r->head_len > r->head_max || r->payload_len > r->payload_max)
-        *why = "an oversized frame";
+        *why = "it sent an oversized frame";
     else
         return 0;
     return QE_CORRUPT;

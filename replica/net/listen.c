@@ -130,7 +130,7 @@ static bool is_one_too_many(struct listener *l, const struct wire *c)
     if (l->strangers++ < STRANGERS_PER_SECOND)
         return false;
     if (may_complain(&l->flooded_ms, now))
-        log_warn("peer", "a connection from %s and others are closed at once: more than %d a second come from machines that have no member", machine,
+        log_warn("peer", "a connection from %s and others are closed at once: more than %d a second come from machines that are not members", machine,
                  STRANGERS_PER_SECOND);
     return true;
 }
@@ -185,7 +185,7 @@ void listener_takes_parts(struct listener *l, void (*take)(void *data, int fd), 
     l->part_data = data;
     for (size_t i = 0; i < l->n; i++)
         if (uv_fileno((uv_handle_t *)&l->tcp[i], &fd) || setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &seconds, sizeof seconds))
-            log_warn("peer", "machines with an access token may have to call more than once: TCP_DEFER_ACCEPT cannot be set");
+            log_warn("peer", "machines with an access token may have to connect more than once: TCP_DEFER_ACCEPT cannot be set");
 }
 
 void listener_has_key(struct listener *l, const struct tls_side *side)

@@ -88,12 +88,12 @@ static bool our_cluster(const struct peers *p, const ProtobufCBinaryData *id)
 static bool is_outdated(struct peers *p, struct peer *peer, uint64_t incarnation, uint64_t run, char *text, size_t size)
 {
     if (incarnation < peer->incarnation) {
-        snprintf(text, size, "member %" PRIu32 " is at its start number %" PRIu64 ", but %" PRIu64 " was seen: its data directory is an old copy",
+        snprintf(text, size, "member %" PRIu32 " has counted %" PRIu64 " starts, but had counted %" PRIu64 " before: its data directory is an old copy",
                  peer->id, incarnation, peer->incarnation);
         return true;
     }
     if (incarnation == peer->incarnation && run != peer->run && peer->run != 0) {
-        snprintf(text, size, "member %" PRIu32 " has had its start number %" PRIu64 " before: its data directory is an old copy, or runs twice", peer->id, incarnation);
+        snprintf(text, size, "member %" PRIu32 " reports its start number %" PRIu64 " a second time: its data directory is an old copy, or runs twice", peer->id, incarnation);
         return true;
     }
     if (incarnation > peer->incarnation || peer->run == 0) {
@@ -102,7 +102,8 @@ static bool is_outdated(struct peers *p, struct peer *peer, uint64_t incarnation
         peer->run = run;
         peer->rival = (struct rival){.run = 0};
         if (p->hooks.saw && p->hooks.saw(p->hooks.data, peer->id, incarnation, run))
-            log_warn("peer", "cannot note that member %" PRIu32 " was seen at its start number %" PRIu64, peer->id, incarnation);
+            log_warn("peer", "cannot save that member %" PRIu32 " has started %" PRIu64 " times, so an old copy of its data "
+                             "directory may go unnoticed; check this member's disk", peer->id, incarnation);
     }
     return false;
 }
@@ -154,7 +155,7 @@ enum trust peer__trust(struct peers *p, const struct tls *t, uint32_t id, char *
     trust = p->hooks.trust(p->hooks.data, t, chain, n, text, size);
     if (trust < TRUST_GUEST || chain[0].name.member == id)
         return trust;
-    snprintf(text, size, "it shows the key of member %" PRIu32 ", and is asked for member %" PRIu32, chain[0].name.member, id);
+    snprintf(text, size, "it shows the key of member %" PRIu32 ", but should be member %" PRIu32, chain[0].name.member, id);
     return TRUST_NONE;
 }
 
@@ -165,7 +166,7 @@ static enum peer_refusal judge_guest(struct peers *p, const Qfs__Hello *hello, c
         return PEER_REFUSED_CLUSTER;
     }
     if (!p->hooks.guest || p->n_guests >= PEER_GUESTS_MAX) {
-        snprintf(text, size, p->hooks.guest ? "too many guests" : "only members are let in");
+        snprintf(text, size, p->hooks.guest ? "too many connections from machines that are not members" : "only members are let in");
         return p->hooks.guest ? PEER_REFUSED_FULL : PEER_REFUSED_GUESTS;
     }
     return PEER_WELCOME;
@@ -187,12 +188,12 @@ enum peer_refusal peer__judge_hello(struct peers *p, const Qfs__Hello *hello, ch
         return PEER_REFUSED_CLUSTER;
     }
     if (hello->to != p->config.member_id) {
-        snprintf(text, size, "member %" PRIu32 " looks for member %" PRIu32 ", this is member %" PRIu32, hello->from, hello->to,
+        snprintf(text, size, "member %" PRIu32 " expects member %" PRIu32 " at this address, but this is member %" PRIu32, hello->from, hello->to,
                  p->config.member_id);
         return PEER_REFUSED_MEMBER;
     }
     if (hello->from == p->config.member_id) {
-        snprintf(text, size, "member %" PRIu32 " runs twice: it met itself", hello->from);
+        snprintf(text, size, "member %" PRIu32 " runs twice: both ends of the connection have that id", hello->from);
         return PEER_REFUSED_CLONE;
     }
     if (p->hooks.address(p->hooks.data, hello->from, address, sizeof address) == PEER_REMOVED) {
@@ -223,7 +224,7 @@ enum peer_refusal peer__judge_reader(struct peers *p, const struct tls *t, const
         return PEER_REFUSED_CLUSTER;
     }
     if (!t || !p->hooks.judge_reader) {
-        snprintf(text, size, t ? "this machine relays changes to no readers" : "a reader has to speak TLS");
+        snprintf(text, size, t ? "this machine relays changes to no readers" : "a reader has to use TLS");
         return t ? PEER_REFUSED_GUESTS : PEER_REFUSED_CLEAR;
     }
     return p->hooks.judge_reader(p->hooks.data, t, hello->reader, text, size);
@@ -251,7 +252,7 @@ enum peer_refusal peer__judge_welcome(struct peer *peer, const Qfs__Welcome *w, 
         return PEER_REFUSED_CLUSTER;
     }
     if (w->member != peer->id) {
-        snprintf(text, size, "member %" PRIu32 " answers there", w->member);
+        snprintf(text, size, "member %" PRIu32 " answers there instead", w->member);
         return PEER_REFUSED_MEMBER;
     }
     peer->can = other.can;

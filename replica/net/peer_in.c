@@ -18,7 +18,7 @@ struct peer_guest {
     struct incoming *in;
 };
 
-static const char unreadable[] = "a message that cannot be read";
+static const char unreadable[] = "it sent a message that cannot be read";
 
 /* ---- Ending it ----------------------------------------------------------------------------------------------------------- */
 
@@ -186,7 +186,7 @@ static void on_hello(struct incoming *in, const struct frame *f)
     char text[160];
 
     if (!hello) {
-        end(in, "a hello that cannot be read");
+        end(in, "its handshake message cannot be read");
         return;
     }
     if (hello->reader) {
@@ -320,9 +320,9 @@ void peer__accepted(void *data, struct wire *c)
     const struct link_hooks hooks = {in, NULL, on_frame, on_down};
 
     if (p->n_incoming >= PEER_CONNECTIONS_MAX && oldest_silent(p))
-        end(oldest_silent(p), "it said nothing, and there are too many connections");
+        end(oldest_silent(p), "it has sent nothing, and there are too many connections");
     if (!in || p->n_incoming >= PEER_CONNECTIONS_MAX) {
-        peer__complain(p, "a connection is refused: %s", in ? "there are too many" : "out of memory");
+        peer__complain(p, "a connection is refused: %s", in ? "there are too many connections" : "out of memory");
         wire_close(c, NULL, NULL);
         free(in);
         return;

@@ -195,14 +195,14 @@ static bool configuration_is_sound(const uint8_t *data, size_t len)
 static const char *entry_fault(const uint8_t *cluster_id, uint32_t type, const uint8_t *data, size_t len)
 {
     if (len == 0 || len % 8 != 0)
-        return "an entry of a length that cannot be";
+        return "a raft log entry has an invalid length";
     if (type == RAFT_CHANGE)
-        return configuration_is_sound(data, len) ? NULL : "an entry with a malformed configuration";
+        return configuration_is_sound(data, len) ? NULL : "a raft log entry has a malformed list of members";
     if (type != RAFT_COMMAND)
-        return type == RAFT_BARRIER ? NULL : "an entry of an unknown kind";
+        return type == RAFT_BARRIER ? NULL : "a raft log entry is of an unknown kind";
     switch (store_entry_check(data, len, cluster_id, NULL)) {
     case 0: return NULL;
-    case QE_FORMAT: return "an entry of a newer version or of another cluster";
+    case QE_FORMAT: return "a raft log entry is of a newer version or of another cluster";
     default: return "a damaged entry";
     }
 }
@@ -214,7 +214,7 @@ static int decode_entries(const uint8_t *cluster_id, const Qfs__RaftMessage *h, 
 
     *ae = (struct raft_append_entries){.term = h->term, .prev_log_index = h->index, .prev_log_term = h->index_term,
                                        .leader_commit = h->commit};
-    *why = "entries that do not fit their message";
+    *why = "raft log entries do not fit their message";
     if (h->n_entry_type != n || h->n_entry_len != n || n > ENTRIES_MAX || (h->index == 0) != (h->index_term == 0))
         return QE_CORRUPT;
     for (size_t i = 0; i < n; i++) {
@@ -317,7 +317,7 @@ int peer__raft_decode(const uint8_t cluster_id[STORE_CLUSTER_ID_SIZE], uint32_t 
     int err;
 
     if (!h) {
-        *why = "a message that cannot be read";
+        *why = "it sent a message that cannot be read";
         return QE_CORRUPT;
     }
     err = decode(cluster_id, from, h, f, out, why);

@@ -178,7 +178,8 @@ static int read_key(struct pki *p, const char *path, EVP_MD_CTX *print, struct b
         buf_printf(why, "\"%s\" has no private key that can be used: %s", path, qfs_strerror(replica_openssl_error()));
         err = QE_INVAL;
     } else if (!err && !p->key) {
-        buf_printf(why, locked || count(&text, "ENCRYPTED") ? "the key in \"%s\" has a password: a member starts alone, so it needs one without" : "\"%s\" has no private key (PEM or DER)", path);
+        buf_printf(why, locked || count(&text, "ENCRYPTED") ? "the key in \"%s\" has a password: a member starts unattended, so "
+                                                              "it needs a key without one" : "\"%s\" has no private key (PEM or DER)", path);
         err = QE_INVAL;
     }
     BIO_free(pem);
@@ -202,7 +203,8 @@ static int read_chain(struct pki *p, const char *path, EVP_MD_CTX *print, struct
     if (!err && p->n == 0)
         buf_printf(why, "\"%s\" has no certificate (PEM, or one in DER)", path);
     else if (p->for_members && bytes > CHAIN_BYTES_MAX)
-        buf_printf(why, "the certificates in \"%s\" take %d bytes, and others accept %d: leave out those of the CA itself", path, bytes, CHAIN_BYTES_MAX);
+        buf_printf(why, "the certificates in \"%s\" take %d bytes, and other members accept at most %d: leave out those of the "
+                        "CA itself", path, bytes, CHAIN_BYTES_MAX);
     return err ? err : why->len ? QE_INVAL : 0;
 }
 
@@ -394,7 +396,7 @@ void pki_say_dates(const struct pki_dates *d, const char *path, char *text, size
 
     for (size_t k = 0; k < d->n; k++)
         if (d->chain[k].from > now)
-            snprintf(text, size, "the certificate \"%s\" has not begun by the clock of this machine", d->chain[k].subject);
+            snprintf(text, size, "the certificate \"%s\" is not valid yet by the clock of this machine", d->chain[k].subject);
     if (i < 0)
         return;
     if (i == 0)
@@ -480,7 +482,7 @@ static void say_fault(X509_STORE_CTX *ctx, const char *host, char *text, size_t 
         time_text(seconds(X509_get0_notBefore(at)), from);
         time_text(seconds(X509_get0_notAfter(at)), until);
         time_text(time(NULL), now);
-        snprintf(text, size, "%s is good from %s to %s, and the clock here says %s (UTC)",
+        snprintf(text, size, "%s is valid from %s to %s, and the clock here says %s (UTC)",
                  X509_STORE_CTX_get_error_depth(ctx) ? "a CA above its certificate" : "its certificate", from, until, now);
     } else if (err == X509_V_ERR_HOSTNAME_MISMATCH || err == X509_V_ERR_IP_ADDRESS_MISMATCH) {
         snprintf(text, size, "its certificate is not for \"%.80s\", where the members reach it", host);
@@ -545,7 +547,7 @@ bool pki_judge(const struct pki *p, X509 *const *shown, size_t n, const char *ho
         sk_X509_push(more, shown[i]);
     good = ctx && more && X509_STORE_CTX_init(ctx, p->authorities, shown[at], more) && ask_for(X509_STORE_CTX_get0_param(ctx), host);
     if (!good)
-        snprintf(text, size, "its certificate cannot be looked at: out of memory");
+        snprintf(text, size, "its certificate cannot be checked: out of memory");
     else if (X509_verify_cert(ctx) != 1) {
         say_fault(ctx, host, text, size);
         good = false;

@@ -80,7 +80,7 @@ static enum trust judge_member(const struct trust_table *t, const struct trust_c
     }
     if (n > 1 && c->by_next && c[1].name.member && judge_member(t, c + 1, n - 1, text, size) == TRUST_MEMBER)
         return TRUST_MEMBER;
-    snprintf(text, size, "no member that is known here vouches for member %" PRIu32, c->name.member);
+    snprintf(text, size, "no member that is known here has signed the key of member %" PRIu32, c->name.member);
     return TRUST_NONE;
 }
 

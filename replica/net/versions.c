@@ -17,7 +17,7 @@ struct versions versions_heard(uint32_t version, uint32_t newest, uint32_t raft,
 enum peer_refusal versions_judge(const struct versions *own, const struct versions *other, char *text, size_t size)
 {
     if (other->raft != own->raft) {
-        snprintf(text, size, "it is built on libraft 0.%" PRIu32 ", this one on 0.%" PRIu32 ": they do not mix", other->raft, own->raft);
+        snprintf(text, size, "it is built on libraft 0.%" PRIu32 ", this one on 0.%" PRIu32 ": they are incompatible", other->raft, own->raft);
         return PEER_REFUSED_RAFT;
     }
     if (other->can < own->level) {

@@ -53,7 +53,11 @@ static void on_forward(struct replica *r, uint32_t from, const Qfs__Forward *f,
         say_restart(r, from, f->term, f->stream);
         break;
     case INBOX_MALFORMED:
-        log_warn("replica", "member %" PRIu32 " sent commands that cannot be understood", from);
+        log_warn(
+            "replica",
+            "member %" PRIu32
+            " sent commands that cannot be understood: check that it runs a compatible release",
+            from);
         break;
     case INBOX_OLD:
         tell_newest(r, from, f);

@@ -84,7 +84,7 @@ void known_write(struct standing *s, enum known_fact which, const char *dir)
     if (!err)
         err = dir_write_file(dir, f->file, text.data, text.len, &why);
     if (err)
-        log_warn("replica", "cannot note the %s of the other members: %s", f->what,
+        log_warn("replica", "cannot save the %s of the other members: %s", f->what,
                  qfs_strerror(err));
     buf_fini(&text);
     buf_fini(&why);

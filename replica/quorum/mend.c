@@ -28,8 +28,8 @@ static void tell_alone(struct replica *r)
                     r->dir.pin.name, what);
     else if (!r->mend.is_told)
         log_error("replica",
-                  "the database in \"%s\" is damaged: %s; what that concerns cannot be read; "
-                  "copy the other files out of .quorum/local, or " DIR_REMEDY_BACKUP,
+                  "the database in \"%s\" is damaged: %s; the affected files cannot be read; copy "
+                  "the other files out of .quorum/local, or " DIR_REMEDY_BACKUP,
                   r->dir.pin.name, what);
 }
 

@@ -101,8 +101,8 @@ static int check(struct replacement *x, const struct member_row *old,
                       "this member has committed changes that the others lack; " DIR_REMEDY_SAVE);
     if (!added->id && !x->is_reached)
         return refuse(x, QE_AGAIN,
-                      "calls to this member's address do not arrive at this machine, which may be "
-                      "a clone");
+                      "connections to this member's address do not arrive at this machine, which "
+                      "may be a clone");
     return 0;
 }
 
@@ -133,7 +133,9 @@ static bool begin_next(struct replacement *x, const struct member_row *old,
         add(x, old);
     } else if (old->id && !x->new_id) {
         x->new_id = added->id;
-        log_warn("replica", "member %u has a damaged or outdated log: member %u replaces it",
+        log_warn("replica",
+                 "member %u has a damaged or outdated log: member %u replaces it, which is the "
+                 "same machine under a new id",
                  old->id, added->id);
         replica_change(x->r, next_request(x), REPLICA_CHANGE_REMOVE, old->id, 0);
     } else if (old->id) { /* the leader's answer has come before its entry */
@@ -158,7 +160,7 @@ bool replace_step(struct replacement *x)
     if (!atomic_load(&x->is_answered))
         return false;
     if (x->err == QE_TIMEDOUT || x->err == QE_BUSY)
-        x->err = refuse(x, QE_AGAIN, "the other members are no majority just now");
+        x->err = refuse(x, QE_AGAIN, "the other running members are not a majority");
     if (!x->err)
         x->err = find_rows(x, &old, &added);
     if (!x->err)

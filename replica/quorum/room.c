@@ -203,7 +203,7 @@ static void compacted_cb(struct replica_request *req, int err, int64_t rev, uint
     (void)ino;
     if (err && err != QE_SHUTDOWN &&
         err != QE_STALE) /* another leader has done it, or somebody by hand */
-        log_warn("replica", "compaction was not done: %s", qfs_strerror(err));
+        log_warn("replica", "compaction of the history has failed: %s", qfs_strerror(err));
     atomic_store(&r->room.compacting, false);
 }
 
@@ -231,8 +231,8 @@ static bool log_if_passed(void *data, const struct store_bookmark *b)
 
     if (b->rev >= c->from && b->rev < c->to)
         log_warn("replica",
-                 "compaction up to revision %" PRId64 " passes the bookmark \"%s\" at %" PRId64
-                 ": %s",
+                 "compaction up to revision %" PRId64
+                 " deletes history despite the bookmark \"%s\" at %" PRId64 ": %s",
                  c->to, b->name, b->rev, c->reason);
     return true;
 }
@@ -247,7 +247,9 @@ static void log_passed_bookmarks(struct replica *r, int64_t to, const char *reas
     if (!err)
         err = store_bookmarks(reader, log_if_passed, &(struct compaction){g.compacted, to, reason});
     if (err)
-        log_warn("replica", "compaction may pass bookmarks, which cannot be read: %s",
+        log_warn("replica",
+                 "compaction may delete history that bookmarks should keep, because they cannot be "
+                 "read: %s",
                  qfs_strerror(err));
     store_reader_close(reader);
 }
@@ -268,7 +270,7 @@ static void make_room(struct replica *r, struct store_op *op)
     if (op->rev)
         log_warn("replica",
                  "a disk is filling up: history before revision %" PRId64
-                 " frees disk space for %s",
+                 " is deleted to free disk space for %s",
                  op->rev, reason);
     if (passed || op->flags)
         log_passed_bookmarks(r, op->rev, "a disk is filling up");
@@ -288,7 +290,9 @@ void room_compact(struct replica *r)
     op.rev = store_compact_wanted(
         r->store, steady_is_calm(&r->steady) ? steady_time_ns(&r->steady) : 0, &passed);
     if (op.rev && passed)
-        log_passed_bookmarks(r, op.rev, "it is behind twice what `retain` keeps");
+        log_passed_bookmarks(
+            r, op.rev,
+            "the bookmark holds back more than twice the history that the setting retain allows");
     if (!op.rev)
         make_room(r, &op);
     if (!op.rev)

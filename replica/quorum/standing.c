@@ -387,8 +387,8 @@ static uint64_t compare(struct replica *r)
     if (agreed > undecided) /* a member that was away never tells its hash of that index */
         undecided = 0;
     if (undecided && !s->diverged[0]) {
-        snprintf(s->diverged, sizeof s->diverged, "the members have different states at log index %" PRIu64 " and no majority has one: "
-                 "nobody knows which is right", undecided);
+        snprintf(s->diverged, sizeof s->diverged, "the members have different states at log index %" PRIu64 " and no majority "
+                                                  "agrees, so nobody knows which is right", undecided);
         log_error("replica", "writes are refused: %s", s->diverged);
     } else if (!undecided && s->diverged[0]) {
         s->diverged[0] = 0;

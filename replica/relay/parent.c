@@ -54,8 +54,10 @@ void relay__lose_parent(struct relay *n)
 
 void relay__leave_parent(struct relay *n, const char *why)
 {
-    log_warn("relay", "leaving the parent %" PRIu32 " at \"%s\": %s", n->parent.peer.id,
-             n->parent.peer.address, why);
+    log_warn("relay",
+             "this reader stops getting its changes from machine %" PRIu32
+             " at \"%s\", and looks for another: %s",
+             n->parent.peer.id, n->parent.peer.address, why);
     n->host->close(n->data, n->parent.link);
     relay__lose_parent(n);
     n->search.reason = RELAY_LOST; /* with a pause: the same one may be found again */
@@ -84,14 +86,14 @@ void relay__take_beat(struct relay *n, const Qfs__Beat *beat)
     bool moved;
 
     if (beat->n_way == 0 || beat->n_way >= RELAY_WAY_MAX) {
-        relay__leave_parent(n, "it is too far from a member");
+        relay__leave_parent(n, "it is too many hops away from a member");
         return;
     }
     moved = beat->n_way != p->n_way || memcmp(p->way, beat->way, p->n_way * sizeof *p->way) != 0;
     memcpy(p->way, beat->way, beat->n_way * sizeof *p->way);
     p->n_way = (unsigned)beat->n_way;
     if (relay__is_on_way(n, n->id) && relay__rule(n, RELAY_NO_LOOP)) {
-        relay__leave_parent(n, "it is below this reader");
+        relay__leave_parent(n, "it gets its own changes through this reader");
         return;
     }
     if (moved || (beat->rooted && (!beat->leader || beat->term != n->news.term)))

@@ -327,7 +327,7 @@ void relay_copy_failed(struct relay *n)
     if (n->stream != RELAY_COPIES || !n->parent.link)
         return;
     n->search.copies_failed++;
-    relay__leave_parent(n, "its copy of the database has not come");
+    relay__leave_parent(n, "its copy of the database has not arrived");
 }
 
 void relay_installed(struct relay *n, uint64_t index)

@@ -205,7 +205,8 @@ int access_token_take(const char *file, struct access_token *out, struct buf *wh
     if (buf_reserve(&token, strlen(file) + 1)) /* so that growing leaves no copy of the secret */
         return QE_NOMEM;
     if (!sort_out(file, &token, &members, &via))
-        fault = "allowed are one line qfp1..., lines qfm1..., and comments behind #";
+        fault =
+            "a token's file may have only one line qfp1..., lines qfm1..., and comments after #";
     else if (!token.len || !take_token(buf_cstr(&token), out) || !take_via(buf_cstr(&via), out))
         fault = "copy all of the token, from qfp1 on";
     else if (members.len && !token_members_take(buf_cstr(&members), &out->members))

@@ -179,7 +179,7 @@ static int judge_member(struct token_caller *c, const struct token_members *m,
     struct trust_table table = {.rows = rows, .n_rows = m->n, .next = m->next};
     struct trust_cert chain[KEYS_CHAIN_MAX];
     const size_t n = tls_chain(c->talk.tls, chain);
-    char text[256] = "it is no member";
+    char text[256] = "it is not a member";
 
     memcpy(table.cluster, m->cluster, sizeof table.cluster);
     for (size_t i = 0; i < m->n; i++) {
@@ -252,7 +252,7 @@ static int greet(struct token_caller *c, struct access_token *token, struct buf 
         err = caller_fail(c, QE_PERM,
                           "it cannot prove that it belongs to the cluster of this token", why);
     else if (!take_welcome(c, answer, token))
-        err = caller_fail(c, QE_IO, "its welcome makes no sense", why);
+        err = caller_fail(c, QE_IO, "its handshake message is invalid", why);
     qfp__answer__free_unpacked(answer, NULL);
     return err;
 }
@@ -360,7 +360,7 @@ int token_caller_put(struct token_caller *c, const struct token_caller_put *put,
         return err;
     invariant(answer);
     if (answer->kind_case != QFP__ANSWER__KIND_DONE)
-        err = caller_fail(c, QE_IO, "its answer makes no sense", why);
+        err = caller_fail(c, QE_IO, "its answer is invalid", why);
     qfp__answer__free_unpacked(answer, NULL);
     return err;
 }
@@ -408,7 +408,7 @@ static int take_piece(struct token_caller *c, ProtobufCBinaryData piece, struct 
     int error;
 
     if (!piece.len || buf_append(head, piece.data, skip) || !head->len)
-        return caller_fail(c, QE_IO, "its answer makes no sense", why);
+        return caller_fail(c, QE_IO, "its answer is invalid", why);
     error = fds_write_all(fd, piece.data + skip, piece.len - skip);
     return error ? caller_fail(c, QE_NOSPC, strerror(error), why) : 0;
 }

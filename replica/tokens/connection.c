@@ -104,8 +104,10 @@ static void make_room(struct token_server *ts)
                                                            loser->token->n_connections))
             loser = conn;
     }
-    token_server_complain(ts, "a connection is closed, since this member takes only %zu",
-                          ts->max_connections);
+    token_server_complain(
+        ts,
+        "a connection is closed, since this member takes only %zu connections with access tokens",
+        ts->max_connections);
     if (loser)
         connection_end(ts, loser);
 }
@@ -171,7 +173,7 @@ static void take_hello(struct token_server *ts, struct connection *conn, Qfp__Ca
         connection_end(ts, conn);
     } else if (call->hello->version != TOKEN_VERSION) {
         connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER,
-                          "it does not speak as this release does");
+                          "it does not use the protocol of this release");
     } else {
         conn->stage = CONNECTION_WAITS;
         conn->barrier = ts->barriers_begun + 1;

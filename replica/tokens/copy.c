@@ -274,7 +274,7 @@ int token_caller_ask(struct token_caller *c, int wait_ms, struct path_listing *l
             touched(data, is_top(c, touched_path(m, i)) ? c->path : touched_path(m, i));
     }
     qfp__answer__free_unpacked(answer, NULL);
-    return err ? caller_fail(c, err, "its listing cannot be taken", why) : 0;
+    return err ? caller_fail(c, err, "its list of files cannot be processed", why) : 0;
 }
 
 /* ---- Contents ---- */
@@ -348,7 +348,8 @@ int token_caller_get(struct token_caller *c, struct path_listing *listing, size_
         if (err)
             break;
         if (!take_pieces(&b, answer))
-            err = caller_fail(c, QE_IO, "its contents are not those of its listing", why);
+            err = caller_fail(c, QE_IO, "the contents that it sent do not match its list of files",
+                              why);
         qfp__answer__free_unpacked(answer, NULL);
     }
     buf_fini(&b.content);

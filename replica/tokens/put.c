@@ -47,7 +47,7 @@ static void finish(struct token_server *ts, struct put *put, int err)
         connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OUTSIDE, "");
     else if (conn && err == QE_2BIG)
         connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER,
-                          "the token has 2,000 announcements already");
+                          "the token has 2,000 announcements already, which is the limit");
     else if (conn && err == QE_RANGE)
         connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER,
                           "earlier announcements have left more than 10,000 directories, or 2M of "

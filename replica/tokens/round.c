@@ -33,7 +33,7 @@ static void barrier_done(struct token_server_request *req)
     ts->barriers_passed = ts->barriers_begun;
     ts->wants_round = ts->n_strangers > 0;
     if (req->err)
-        end_all(ts, "this member cannot learn the newest state", req->err);
+        end_all(ts, "this member cannot learn the newest state of the cluster", req->err);
 }
 
 static void begin_barrier(struct token_server *ts, int64_t now_ns)
@@ -64,7 +64,8 @@ static void end_waiting_followers(struct token_server *ts)
     for (struct connection *conn = ts->connections; conn; conn = conn->next) {
         if (conn->stage != CONNECTION_SERVED || !conn->ask_until_ns)
             continue;
-        connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER, "it cannot learn the newest state");
+        connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER,
+                          "it cannot learn the newest state of the cluster");
         conn->ask_until_ns = 0;
     }
 }

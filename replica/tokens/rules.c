@@ -81,7 +81,8 @@ const char *token_rule_path_take(const char *text, const char *name, struct buf 
     const char *fault = token_path_take(text, name, out), *path = buf_cstr(out) + begin;
 
     if (fault || !*path)
-        return fault ? fault : "it is the root: a machine that may have everything is a reader";
+        return fault ? fault
+                     : "it is the root: to give a machine the whole tree, add it as a reader";
     if (strchr(path, '\n') || strchr(BLANKS, *path) || strchr(BLANKS, path[strlen(path) - 1]))
         return "it has a line break, or a space at one end";
     return *path == '.' ? "it begins with a dot" : NULL;

@@ -74,7 +74,7 @@ static const char *take_previous(char *value, struct token_rules *out)
     const char *fault = take_until(strsep(&value, " "), &old.until_s);
 
     if (fault || !take_hash(strsep(&value, " "), old.key))
-        return "an earlier secret needs its end and its key";
+        return "#!previous needs an expiry time and a key";
     if (out->n_secrets == TOKEN_SECRETS_MAX)
         return "at most 7 earlier secrets can be in their grace period";
     old.has_proof = take_hash(value, old.proof);
@@ -93,7 +93,7 @@ static const char *take_extension(const char *word, char *value, struct token_ru
         snprintf(out->via, sizeof out->via, "%s", value);
     else if (!strcmp(word, "proof") &&
              !(out->secrets->has_proof = take_hash(value, out->secrets->proof)))
-        return "a proof has 64 digits";
+        return "#!proof needs 64 hex digits";
     return NULL;
 }
 
@@ -102,7 +102,8 @@ static const char *take_since(const char *value, struct token_rules *out)
     const int64_t rev = strtoll(value, NULL, 10);
 
     out->since = rev > out->since ? rev : out->since;
-    return *value && !value[strspn(value, "0123456789")] ? NULL : "since takes a revision";
+    return *value && !value[strspn(value, "0123456789")] ? NULL
+                                                         : "\"since\" needs a revision number";
 }
 
 /* NULL, or what is wrong with the line. */
@@ -131,9 +132,10 @@ static const char *take_line(const char *name, char *line, struct token_rules *o
     if (!strcmp(word, "since"))
         return take_since(value, out);
     if (strcmp(word, "key") != 0)
-        return "allowed are key, read, write, history, publish, backup all, since and until";
+        return "a line must begin with key, read, write, history, publish, backup all, since or "
+               "until";
     if (*has_key || !take_hash(value, out->secrets->key))
-        return "there is one key, of 64 digits";
+        return "there must be exactly one key, of 64 hex digits";
     *has_key = true;
     return NULL;
 }
@@ -182,7 +184,7 @@ static bool is_trusted(const struct store_attr *a)
 static const char *why_unfit(const struct store_attr *dir, const struct store_attr *file)
 {
     if (!S_ISREG(file->mode) || file->size > TOKEN_FILE_MAX)
-        return "it is no regular file of at most 64K";
+        return "it is not a regular file of at most 64K";
     if (!is_trusted(file) || !is_trusted(dir))
         return "it or its directory belongs neither to root nor to this member's user";
     if ((file->mode | dir->mode) & 022)

@@ -8,7 +8,7 @@
 
 void invariant_failed(const char *condition, const char *function)
 {
-    log_error("bug", "this must be true in %s: %s", function, condition);
+    log_error("bug", "internal error, please report it: an assertion has failed in %s: %s", function, condition);
     abort();
 }
 
@@ -42,11 +42,11 @@ const char *qfs_strerror(int err)
     case QE_2BIG: return "too many extended attributes";
     case QE_ACCES: return "permission denied";
     case QE_BUSY: return "in use";
-    case QE_XDEV: return "between two views";
+    case QE_XDEV: return "the path leaves the tree, or the directory is too large to rename";
     case QE_NOTSUP: return "not supported";
     case QE_WOULDBLOCK: return "somebody else holds the lock";
     case QE_QUEUED: return "the lock is waited for";
-    case QE_DEADLOCK: return "waiting for the lock would never end";
+    case QE_DEADLOCK: return "waiting for the lock would be a deadlock";
     case QE_NOLOCK: return "too many locks";
     case QE_CONFINED: return "this reader may not write there";
     case QE_NOROOM: return "no space on the disks of the members";

@@ -116,7 +116,7 @@ static int check_ours(struct conn *c, int64_t *format)
         err = conn_pragma(c, "SELECT format FROM meta WHERE id = 1", format);
     if (!err && !level_of_format(*format)) {
         snprintf(c->msg, sizeof c->msg, *format > STORE_FORMAT ? "its format is %lld: a newer version of quorumfs made it, and has to be used" :
-                 "its format is %lld: a version made it that is too old to be converted; mount it with that one, and copy the files", (long long)*format);
+                 "its format is %lld: that is too old to be converted; mount it with the version that made it, and copy the files", (long long)*format);
         err = QE_FORMAT;
     }
     return err;

@@ -93,7 +93,8 @@ static int check_sessions(struct check *k)
     int err = sessions_load(k->s);
 
     if (err == QE_CORRUPT) {
-        check_damage(k, "a kept result or a staged part has no session, or the row of a session's owner is damaged");
+        check_damage(k, "a saved result or a part of an uncommitted transaction has no session, or the row of a session's owner "
+                        "is damaged");
         return 0;
     }
     for (size_t i = 0; !err && i < k->s->sessions.n; i++) {
@@ -101,13 +102,14 @@ static int check_sessions(struct check *k)
 
         k->found.hash += hash_session(ss);
         if (ss->id > k->s->st.applied)
-            check_damage(k, "session %" PRIu64 " is of an entry after the last applied one, %" PRIu64, ss->id, k->s->st.applied);
+            check_damage(k, "session %" PRIu64 " was opened by a log entry after the last applied one, %" PRIu64, ss->id, k->s->st.applied);
         if (ss->n_results > STORE_RESULTS_MAX)
-            check_damage(k, "session %" PRIu64 " keeps %zu results", ss->id, ss->n_results);
+            check_damage(k, "session %" PRIu64 " keeps %zu results of commands, which is too many", ss->id, ss->n_results);
         for (size_t r = 0; r < ss->n_results; r++) {
             k->found.hash += hash_result(ss->id, &ss->results[r]);
             if (ss->results[r].seq <= ss->acked)
-                check_damage(k, "session %" PRIu64 " keeps result %" PRIu64 ", which it has acknowledged", ss->id, ss->results[r].seq);
+                check_damage(k, "session %" PRIu64 " still keeps the result of command %" PRIu64 ", although that was "
+                                "acknowledged", ss->id, ss->results[r].seq);
         }
     }
     return err;
@@ -118,7 +120,8 @@ static void check_member(void *data, const struct store_member *m)
     struct check *k = data;
 
     if (member_check(m, k->s->st.next_member))
-        check_damage(k, "member %" PRIu32 " has the address \"%s\" and the role %d, and the next one would be %" PRId64, m->id, m->address,
+        check_damage(k, "member %" PRIu32 " has the address \"%s\" and the role %d, which is invalid when the next free id is "
+                        "%" PRId64, m->id, m->address,
                      (int)m->role, k->s->st.next_member);
     k->found.hash += hash_member(m);
 }
@@ -128,7 +131,7 @@ static void check_invitation(void *data, const struct invitation_row *i)
     struct check *k = data;
 
     if (i->uses < 0 || i->ends < 0)
-        check_damage(k, "a join token for %" PRId64 " members cannot be", i->uses);
+        check_damage(k, "a join token for %" PRId64 " members has an invalid count or expiry", i->uses);
     if (i->kind && !fleet_kind_ok(i->kind))
         check_damage(k, "a join token has the unknown kind %u", i->kind);
     k->found.hash += hash_invitation(i);
@@ -166,11 +169,11 @@ static int check_stages(struct check *k)
             id = col_u(q, 2);
         session = col_u(q, 0);
         if (!session_find(&k->s->sessions, session))
-            check_damage(k, "a staged transaction is of session %" PRIu64 ", which there is not", session);
+            check_damage(k, "an uncommitted transaction belongs to session %" PRIu64 ", which does not exist", session);
         if (col_i(q, 1) != next++ || col_u(q, 2) != id)
-            check_damage(k, "the staged transaction of session %" PRIu64 " lacks a part before %" PRId64, session, col_i(q, 1));
+            check_damage(k, "the uncommitted transaction of session %" PRIu64 " lacks a part before %" PRId64, session, col_i(q, 1));
         if (hash_content(data.data, data.len) != col_u(q, 3))
-            check_damage(k, "part %" PRId64 " of the staged transaction of session %" PRIu64 " is not what was written", col_i(q, 1), session);
+            check_damage(k, "part %" PRId64 " of the uncommitted transaction of session %" PRIu64 " is not what was written", col_i(q, 1), session);
         k->found.hash += hash_stage(session, col_u(q, 2), col_i(q, 1), col_u(q, 3));
     }
     sqlite3_finalize(q);
@@ -188,14 +191,14 @@ static int check_times(struct check *k)
         return err;
     while (!(err = conn_row(&k->s->conn, q, &found)) && found) {
         if (col_i(q, 1) < last || col_i(q, 1) > k->s->st.rev)
-            check_damage(k, "the time table puts revision %" PRId64 " after revision %" PRId64, col_i(q, 1), last);
+            check_damage(k, "the table of revision times puts revision %" PRId64 " after revision %" PRId64, col_i(q, 1), last);
         if (col_i(q, 0) > k->s->st.time)
-            check_damage(k, "the time table knows a time after the newest, %" PRId64, k->s->st.time);
+            check_damage(k, "the table of revision times has a time after the newest, %" PRId64, k->s->st.time);
         last = col_i(q, 1);
     }
     sqlite3_finalize(q);
     if (!err && last == 0)
-        check_damage(k, "the time table is empty");
+        check_damage(k, "the table of revision times is empty");
     return err;
 }
 
@@ -204,7 +207,7 @@ static bool check_bookmark(void *data, const struct store_bookmark *b)
     struct check *k = data;
 
     if (!store_bookmark_name_ok(b->name, strlen(b->name)) || b->rev < 0 || b->rev > k->s->st.rev)
-        check_damage(k, "bookmark \"%s\" at revision %" PRId64 " cannot be", b->name, b->rev);
+        check_damage(k, "bookmark \"%s\" at revision %" PRId64 " is invalid", b->name, b->rev);
     else
         k->found.hash += hash_bookmark((struct store_bytes){b->name, strlen(b->name)}, b);
     return true;
@@ -303,7 +306,7 @@ static int check_open_current(struct check *k, const char *dir, struct buf *why)
         return err;
     s->installed_at = cur.installed_at;
     if (s->epoch != cur.epoch)
-        check_damage(k, "the database is of epoch %" PRIu64 ", CURRENT of epoch %" PRIu64, s->epoch, cur.epoch);
+        check_damage(k, "the database (epoch %" PRIu64 ") and the file CURRENT (epoch %" PRIu64 ") do not belong together", s->epoch, cur.epoch);
     return 0;
 }
 
@@ -349,7 +352,7 @@ static int check_all(struct check *k, const char *dir, struct store_summary *out
     }
     buf_fini(&why);
     if (k->n_damaged > LINES_MAX)
-        k->say(k->data, "damage: and more of the kind");
+        k->say(k->data, "damage: there is more, which is not listed");
     return err && err != QE_CORRUPT ? err : k->n_damaged ? QE_CORRUPT : 0;
 }
 

@@ -27,7 +27,7 @@ static int check_file(void *data, const struct node *n)
     if (!err)
         err = kv_lease_number(c->locator.conn, n->lease, &lease);
     if (!err && (row.seq != n->seq || row.lease != lease))
-        check_damage(c->k, "the key of inode %" PRIu64 " is missing or outdated", n->ino);
+        check_damage(c->k, "the etcd key of inode %" PRIu64 " is missing or outdated", n->ino);
     return err;
 }
 
@@ -41,8 +41,8 @@ static int check_files(struct check *k)
     if (!err)
         err = conn_pragma(&k->s->conn, "SELECT count(*) FROM kv WHERE seq <> 0", &rows);
     if (!err && rows != c.n_keys)
-        check_damage(k, "%" PRId64 " files have a key, and %" PRId64 " keys are recorded", c.n_keys,
-                     rows);
+        check_damage(k, "%" PRId64 " files have an etcd key, but %" PRId64 " keys are recorded",
+                     c.n_keys, rows);
     return err;
 }
 
@@ -92,7 +92,9 @@ static int check_rows(struct check *k, enum stmt table, int64_t first, int64_t *
         for (; !err && fits && row.id >= first; ++*n_events)
             err = undo(k, col_b(q, 0), &row, &fits);
         if (!err && !fits)
-            check_damage(k, "the events of a key of revision %" PRId64 " do not lead to it", rev);
+            check_damage(
+                k, "the history of an etcd key of revision %" PRId64 " does not match that key",
+                rev);
     }
     conn_reset(q);
     return err;
@@ -124,7 +126,7 @@ static int check_events(struct check *k, int64_t first)
     if (!err)
         err = conn_pragma(c, sql, &rows);
     if (!err && rows != n_events)
-        check_damage(k, "keys have %" PRId64 " events, and %" PRId64 " are recorded", n_events,
+        check_damage(k, "etcd keys have %" PRId64 " events, but %" PRId64 " are recorded", n_events,
                      rows);
     return err;
 }

@@ -18,7 +18,7 @@ static bool check_lease(void *data, const struct store_lease *l)
 
     if (!store_lease_name_ok(l->name, strlen(l->name)) || l->id == 0 || !granted || l->ttl_ns < STORE_LEASE_TTL_MIN ||
         l->ttl_ns > STORE_LEASE_TTL_MAX || l->left_ns < 0 || l->left_ns >= l->ttl_ns || l->renewed > k->s->st.applied)
-        check_damage(k, "lease %" PRIu64 ", \"%s\", cannot be", l->id, l->name);
+        check_damage(k, "lease %" PRIu64 ", \"%s\", is invalid", l->id, l->name);
     k->found.hash += hash_lease(l);
     return true;
 }
@@ -34,9 +34,9 @@ static int check_attached(struct check *k)
         return err;
     while (!(err = conn_row(&k->s->conn, q, &found)) && found) {
         if (col_i(q, 2) || store_ino_kind(col_u(q, 0)) != STORE_FILE)
-            check_damage(k, "inode %" PRIu64 " is attached to a lease, and is deleted or no file", col_u(q, 0));
+            check_damage(k, "inode %" PRIu64 " is attached to a lease, but is deleted or is not a file", col_u(q, 0));
         if (col_i(q, 3))
-            check_damage(k, "inode %" PRIu64 " is attached to lease %" PRIu64 ", which there is not", col_u(q, 0), col_u(q, 1));
+            check_damage(k, "inode %" PRIu64 " is attached to lease %" PRIu64 ", which does not exist", col_u(q, 0), col_u(q, 1));
     }
     sqlite3_finalize(q);
     return err;
@@ -57,12 +57,12 @@ static void check_lock(struct check *k, struct lock_thing *th, size_t i)
     const struct session *ss = session_find(&k->s->sessions, r->session);
 
     if (!ss || ss->member != r->member)
-        check_damage(k, "lock %" PRId64 " is of session %" PRIu64 " of member %" PRIu32 ", which there is not", r->id, r->session, r->member);
+        check_damage(k, "lock %" PRId64 " belongs to session %" PRIu64 " of member %" PRIu32 ", which does not exist", r->id, r->session, r->member);
     if (r->token < 0 || r->token > k->s->st.rev || r->request == 0 || r->first < 0 || r->last < r->first || r->id <= 0 ||
         (th->class != STORE_LOCK_RANGE && (r->first || r->last != INT64_MAX)) || (r->vhash && (th->class != STORE_LOCK_NAMED || !r->token)))
-        check_damage(k, "lock %" PRId64 " cannot be", r->id);
+        check_damage(k, "lock %" PRId64 " is invalid", r->id);
     if (!r->token && !lock_blocked(th, i))
-        check_damage(k, "lock %" PRId64 " waits, and nothing is in its way", r->id);
+        check_damage(k, "lock %" PRId64 " waits, although no other lock blocks it", r->id);
     k->found.hash += hash_lock(th, r);
 }
 
@@ -129,7 +129,7 @@ static int check_thing(struct check *k, struct lock_thing *th)
     int err = lock_thing_load(&k->s->conn, th);
 
     if (!err && !thing_ok(th))
-        check_damage(k, "a lock is of class %d on inode %" PRIu64, (int)th->class, th->ino);
+        check_damage(k, "a lock has the invalid class %d on inode %" PRIu64, (int)th->class, th->ino);
     for (size_t i = 0; !err && i < th->n; i++)
         check_lock(k, th, i);
     if (!err)

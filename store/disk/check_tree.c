@@ -18,7 +18,7 @@ static void check_one(struct check *k, const struct node *n)
         check_damage(k, "inode %" PRIu64 " has a number that was never given out", n->ino);
     if (n->mode & ~07777u || n->create_rev < 1 || n->create_rev > rev_of(n->seq) || n->version < 1 || rev_of(n->seq) > st->rev || n->vseq > n->seq ||
         n->born > st->rev || n->size < 0 || n->size > INT32_MAX || n->ord < 1)
-        check_damage(k, "inode %" PRIu64 " has attributes that cannot be", n->ino);
+        check_damage(k, "inode %" PRIu64 " has invalid attributes", n->ino);
     if (store_ino_kind(n->ino) == STORE_DIR && n->size)
         check_damage(k, "directory %" PRIu64 " has content", n->ino);
     if (xattr.len && !xattr_valid(xattr))
@@ -124,11 +124,11 @@ static void check_interval(struct check *k, sqlite3_stmt *q, struct interval *la
     uint64_t parent = col_u(q, 0), ino = col_u(q, 4);
 
     if (name_check(parent, name)) {
-        check_damage(k, "an ended name of directory %" PRIu64 " is not allowed", parent);
+        check_damage(k, "a deleted or renamed entry of directory %" PRIu64 " has an invalid name", parent);
         return;
     }
     if (from >= to || to > k->s->st.rev)
-        check_damage(k, "name \"%.*s\" of directory %" PRIu64 " is said to have lasted from revision %" PRId64 " to %" PRId64, (int)name.len,
+        check_damage(k, "name \"%.*s\" of directory %" PRIu64 " has an invalid lifetime, from revision %" PRId64 " to %" PRId64, (int)name.len,
                      (const char *)name.data, parent, from, to);
     if (same_name(last, parent, name) && from < last->to)
         check_damage(k, "name \"%.*s\" of directory %" PRIu64 " had two inodes at revision %" PRId64, (int)name.len, (const char *)name.data, parent, from);
@@ -136,7 +136,7 @@ static void check_interval(struct check *k, sqlite3_stmt *q, struct interval *la
         check_damage(k, "name \"%.*s\" of directory %" PRIu64 " had two inodes at revision %" PRId64, (int)name.len, (const char *)name.data, parent,
                      col_i(q, 5));
     if (to > k->s->st.compacted && !check_find(k, ino))
-        check_damage(k, "name \"%.*s\" of directory %" PRIu64 " had inode %" PRIu64 ", of which nothing is left", (int)name.len,
+        check_damage(k, "name \"%.*s\" of directory %" PRIu64 " had inode %" PRIu64 ", which is missing", (int)name.len,
                      (const char *)name.data, parent, ino);
     last->parent = parent;
     memcpy(last->name, name.data, name.len);

@@ -95,11 +95,11 @@ static int check_content(struct check *k, struct chain *c, const struct node *n,
     bool has_big = !col_is_null(c->q, COL_BIG_LEN);
 
     if ((int64_t)col_b(c->q, COL_VALUE).len != want_inline)
-        check_damage(k, "the content of inode %" PRIu64 " at revision %" PRId64 " has not its size", n->ino, rev_of(seq));
+        check_damage(k, "the content of inode %" PRIu64 " at revision %" PRId64 " has the wrong size", n->ino, rev_of(seq));
     if (size <= STORE_INLINE_MAX)
         return needed ? check_bytes(k, c, n, seq) : 0;
     if (needed && (!has_big || col_i(c->q, COL_BIG_LEN) != size))
-        check_damage(k, "the content of inode %" PRIu64 " at revision %" PRId64 " is missing or has not its size", n->ino, rev_of(seq));
+        check_damage(k, "the content of inode %" PRIu64 " at revision %" PRId64 " is missing or has the wrong size", n->ino, rev_of(seq));
     if (has_big && vseq != c->last_big) {
         k->n_big++;
         c->last_big = vseq;
@@ -183,7 +183,7 @@ static int check_ended(struct check *k, struct chain *c, const struct node *n, i
         return err;
     good = found && col_i(c->named, 1) == at && col_u(c->named, 2) == n->ino && (from == 0 || col_i(c->named, 0) == from);
     if (!good)
-        check_damage(k, "the name that inode %" PRIu64 " had until revision %" PRId64 " is missing or has not its time", n->ino, at);
+        check_damage(k, "the name that inode %" PRIu64 " had until revision %" PRId64 " is missing or has the wrong lifetime", n->ino, at);
     if (found)
         conn_reset(c->named);
     return 0;
@@ -196,7 +196,7 @@ static int check_link(struct check *k, struct chain *c, const struct node *n, in
     int err = 0;
 
     if ((c->after.seq && !may_precede(&c->after, c->q)) || (prev == 0 && !is_first(seq, c->q)))
-        check_damage(k, "inode %" PRIu64 " cannot have been at revision %" PRId64 " what is recorded", n->ino, rev_of(seq));
+        check_damage(k, "the record of inode %" PRIu64 " at revision %" PRId64 " is invalid", n->ino, rev_of(seq));
     if (c->ended_at && (op == STORE_EV_RENAME || prev == 0))
         err = check_ended(k, c, n, rev_of(seq));
     take_after(&c->after, seq, c->q);
@@ -273,14 +273,14 @@ static void check_jumps(struct check *k, const struct chain *c, const struct nod
                 hi = mid;
         }
         if (lo == c->n ? rev_of(l->jump) > k->s->st.compact_to : c->links[lo].seq != l->jump && rev_of(l->jump) > k->s->st.compact_to)
-            check_damage(k, "a jump pointer of inode %" PRIu64 " at revision %" PRId64 " leads nowhere", n->ino, rev_of(l->seq));
+            check_damage(k, "the history index of inode %" PRIu64 " at revision %" PRId64 " points to a missing version", n->ino, rev_of(l->seq));
         if (lo < c->n && c->links[lo].seq == l->jump && n->ord - (int64_t)lo != l->jver)
-            check_damage(k, "a jump pointer of inode %" PRIu64 " at revision %" PRId64 " is miscounted", n->ino, rev_of(l->seq));
+            check_damage(k, "the history index of inode %" PRIu64 " at revision %" PRId64 " has a wrong count", n->ino, rev_of(l->seq));
         if (i == 0 && lo < c->n && c->links[lo].seq == l->jump && (c->links[lo].jump != n->jj || c->links[lo].jver != n->jjver))
-            check_damage(k, "inode %" PRIu64 " knows another jump pointer of revision %" PRId64 " than is there", n->ino, rev_of(l->jump));
+            check_damage(k, "the history index of inode %" PRIu64 " does not match its version of revision %" PRId64, n->ino, rev_of(l->jump));
     }
     if (c->n && (c->links[0].jump != n->jump || c->links[0].jver != n->jver))
-        check_damage(k, "inode %" PRIu64 " and its newest version have different jump pointers", n->ino);
+        check_damage(k, "the history index of inode %" PRIu64 " does not match its newest version", n->ino);
 }
 
 int check_chain(struct check *k, const struct node *n)
@@ -311,7 +311,7 @@ static int check_hist(struct check *k)
         if (rev_of(col_i(q, 0)) > st->compacted && last < st->hist_base)
             last = st->hist_base;
         if (col_i(q, 1) < last)
-            check_damage(k, "the count of superseded bytes goes back at revision %" PRId64, rev_of(col_i(q, 0)));
+            check_damage(k, "the running total of the history's size decreases at revision %" PRId64, rev_of(col_i(q, 0)));
         last = col_i(q, 1);
         newest = rev_of(col_i(q, 0));
     }
@@ -319,7 +319,7 @@ static int check_hist(struct check *k)
     if (newest <= st->compacted) /* older rows may have been deleted */
         last = st->hist_base;
     if (!err && last != st->hist_total)
-        check_damage(k, "superseded bytes are recorded as %" PRId64 ", but are %" PRId64, st->hist_total, last);
+        check_damage(k, "the history's size is recorded as %" PRId64 " bytes, but is %" PRId64, st->hist_total, last);
     return err;
 }
 
@@ -337,7 +337,7 @@ static int check_counts(struct check *k, const struct chain *c)
     if (err)
         return err;
     if (ended != c->n_ended)
-        check_damage(k, "%" PRId64 " names ended, and %" PRId64 " are recorded", c->n_ended, ended);
+        check_damage(k, "%" PRId64 " names were deleted or renamed, but %" PRId64 " are recorded", c->n_ended, ended);
     if (versions != k->n_versions)
         check_damage(k, "%" PRId64 " versions belong to no inode", versions - k->n_versions);
     if (big != k->n_big)

@@ -65,7 +65,8 @@ static int check_header(const char *from, const uint8_t *h, ssize_t len, int64_t
     if (pages * PAGE != size)
         return why_set(why, QE_CORRUPT, "\"%s\" is truncated or damaged: it has %" PRId64 " bytes, and should have %" PRId64, from, size, pages * PAGE);
     if (h[18] != 1 && wal_bytes(from) != 0) /* it is whole only when its WAL has been copied into it */
-        return why_set(why, QE_INVAL, "\"%s\" has a WAL beside it: copy .quorum/snapshot.db, or stop the member first", from);
+        return why_set(why, QE_INVAL, "\"%s\" has a WAL file beside it, so it may be in use: copy .quorum/snapshot.db, or stop "
+                                      "the member first", from);
     return 0;
 }
 
@@ -253,7 +254,7 @@ static int begin_new_life(struct store *s, int64_t bump)
     int err;
 
     if (t.rev > (INT64_MAX >> STORE_SUB_BITS) - STORE_BUMP_MAX) {
-        snprintf(s->conn.msg, sizeof s->conn.msg, "behind revision %" PRId64 " too few would be left: give a smaller --bump-revision", t.rev);
+        snprintf(s->conn.msg, sizeof s->conn.msg, "too few revision numbers would be left after %" PRId64 ": give a smaller --bump-revision", t.rev);
         return QE_RANGE;
     }
     err = bump ? skip_mark(s, &t) : 0;
@@ -296,8 +297,8 @@ static void warn_of_lines(struct store *s)
     struct node dir;
 
     if (!node_load_name(s, STORE_ROOT_INO, (struct store_bytes){STORE_PARTS, strlen(STORE_PARTS)}, &dir))
-        log_warn("restore", "the copy has " STORE_PARTS ": access tokens that were revoked since work again, and machines with a token need what "
-                 "\"quorumfs invite --members\" prints");
+        log_warn("restore", "the backup has access tokens in " STORE_PARTS ": those that were revoked since work again, so "
+                            "revoke them again; also append the output of \"quorumfs invite --members\" to each token's file");
     node_fini(&dir);
 }
 

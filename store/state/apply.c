@@ -398,7 +398,7 @@ static int apply_entry(struct store *s, const struct store_entry *e)
             err = apply_command(s, e->index, v.term, &cmd);
     }
     if (!err && v.pos != v.end) {
-        snprintf(s->conn.msg, sizeof s->conn.msg, "log entry %" PRIu64 " has more in it than its commands", e->index);
+        snprintf(s->conn.msg, sizeof s->conn.msg, "log entry %" PRIu64 " has extra data after its commands", e->index);
         err = QE_CORRUPT;
     }
     if (!err)

@@ -98,7 +98,7 @@ int meta_load(struct conn *c, struct state *st, uint8_t cluster_id[STORE_CLUSTER
     if (!err && !plausible(st))
         err = QE_CORRUPT;
     if (err)
-        snprintf(c->msg, sizeof c->msg, "its row of numbers (meta) is damaged");
+        snprintf(c->msg, sizeof c->msg, "its table \"meta\" is damaged");
     return err;
 }
 

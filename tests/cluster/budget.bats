@@ -8,7 +8,7 @@ load ../lib/disks
 setup_file() {
     export CLUSTER_SIZE=3
     root_file && allow_coming_and_going && allow_full_disks || return
-    allow_log '2 voters|fetching the database|copy of the database|the copy does not fit|removed to free disk space'
+    allow_log '2 voters|fetching the database|copy of the database|the new copy does not fit|removed to free disk space'
     # All parts of a commit of 60M have to be stored within one timeout.
     is_timed || local -x QUORUMFS_TIMEOUT=5m
     small_disk 1 600m && small_disk 2 600m && small_disk 3 600m && cluster_init && members_start &&

@@ -122,7 +122,7 @@ close_cluster() {
         [ $changes -lt 20 ] || fail "it gets key after key"
     done
     [ $changes -ge 5 ] || fail "refused after $changes changes"
-    allow_log 'has had many keys that not all members have heard of'
+    allow_log 'cannot replace its key again until all members know'
     members_start 3
     hand_over 1 2
     write_on 3 "$T" yes

@@ -77,7 +77,7 @@ restore() {
     same "what is left" "$(compgen -G "$QFS_ROOT/d$R/next*")" ''
     same "readers" "$(names)" "$R"
 
-    fails_with "only a reader's is replaced" q init "$QFS_ROOT/d$A" --join "$new" --replace
+    fails_with "works only for a reader" q init "$QFS_ROOT/d$A" --join "$new" --replace
     fails_with 'needs --join with a join token for readers' q init "$QFS_ROOT/d$R" --join "$(q invite "$M")" --replace
     fails_with 'has a cluster already' q init "$QFS_ROOT/d$R" --join "$new"
 }
@@ -276,7 +276,7 @@ setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
     same "the same line" "$(again "$line")" "$stays"
     line=$(reader_line --read-only --reads local --uses 2)
     said=$(again "$line")
-    has "$said" 'invited with "--reader" and stays so, but the join token was made with "--reader --read-only"'
+    has "$said" 'invited with "--reader" and keeps those rights, but the join token was made with "--reader --read-only"'
     has "$said" 'keeps reads = "leased", but the join token gives "local"'
     has "$said" 'keeps forget-after = "3600s", but the join token gives ""'
     has "$said" 'run "quorumfs remove 2" on a member'
@@ -324,7 +324,7 @@ setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
     wait_until 30 reader_is_fed rkept
     [[ $(q status "$M" --readers) =~ rgone\ +reader\ +away[\ -]+last\ seen\ $(date +%Y) ]]
     has "$(q status "$M" --reader rgone --json)" '"last_seen":'
-    same "a longer time" "$(q remove --away-for 1h --mount "$M")" 'no reader has been away for so long'
+    same "a longer time" "$(q remove --away-for 1h --mount "$M")" 'no reader has been offline for so long'
     same "a dry run" "$(q remove --away-for 3s -n --mount "$M")" "would remove reader $id (rgone)"
     same "remove" "$(q remove --away-for 3s --mount "$M")" "removed reader $id (rgone)"
     becomes "the readers" 'rkept rlives' names
@@ -340,10 +340,10 @@ is_past() { ((EPOCHSECONDS > $1)); }
     member_end "$A"
     QUORUMFS_FEEDS=0 members_start "$A"
     QUORUMFS_TIMEOUT=200ms members_start "$R"
-    wait_until 30 says "$R" 'no machine has capacity to relay changes to this reader: raise feeds'
+    wait_until 30 says "$R" 'no machine has capacity to relay changes to this reader: raise the setting feeds'
     wait_until 30 says "$A" 'some readers find no machine with capacity'
     member_end "$A"
-    wait_until 30 says "$R" 'no way to a member'
+    wait_until 30 says "$R" 'cannot reach any member'
     members_start "$A"
     becomes "health" ok cat "$QFS_ROOT/m$R/.quorum/health"
 }

@@ -137,13 +137,13 @@ megabytes() {
 @test "a reader whose state differs notices it, and takes a member's" {
     local copies
     needs_failpoints
-    allow_log 'the state of this reader is not that of the cluster'
+    allow_log 'the data of this reader differs from the cluster'
     copies=$(times_logged r4 'is installed')
     touch "$QFS_ROOT/odd-r4"
     write_on r4 "$T" v
     rm "$QFS_ROOT/odd-r4"
     wait_until 60 has_logged_more r4 'is installed' "$copies"
-    on r4 expect_log 'the state of this reader is not that of the cluster'
+    on r4 expect_log 'the data of this reader differs from the cluster'
     wait_until 30 write_on r4 "$T" again
     all_agree
 }
@@ -238,7 +238,7 @@ has_more_lapses() { (($(lapses) > $1)); }
 
 # bats test_tags=slow
 @test "a reader does not keep what a member has lost by an old copy of its directory" {
-    allow_log 'the state of this reader is not that of the cluster|the cluster is at an earlier revision'
+    allow_log 'the data of this reader differs from the cluster|the cluster is at an earlier revision'
     within 60 "$QUORUMFS" init "$QFS_ROOT/d8" --listen "127.0.0.1:$(free_port)"
     on 8 daemon_start
     reader_join r8 "$(INVITER=8 reader_line)" >/dev/null
@@ -297,10 +297,10 @@ has_more_lapses() { (($(lapses) > $1)); }
 @test "a reader's line makes no member, also if it is changed to look like a member's" {
     local line
     line=$(reader_line)
-    fails_with 'no join token for members' reader_join r11 "${line/#qfr1/qfs1}"
+    fails_with 'not a join token for members' reader_join r11 "${line/#qfr1/qfs1}"
     same members "$(said_by 1 members)" 3
     line=$(within 30 "$QUORUMFS" invite "$M1" 3>&-)
-    fails_with 'no join token for readers' reader_join r12 "${line/#qfs1/qfr1}"
+    fails_with 'not a join token for readers' reader_join r12 "${line/#qfs1/qfr1}"
 }
 
 # bats test_tags=timed

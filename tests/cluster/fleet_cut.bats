@@ -44,7 +44,7 @@ teardown() {
     unplug "$parent"
     write_on 1 "$T" new
     wait_until 30 file_is r6 "$T" new
-    wait_until 30 says "r$parent" 'no way'
+    wait_until 30 says "r$parent" 'this reader cannot reach'
     fails_with 'timed out' cat "$QFS_ROOT/mr$parent/$T"
     plug "$parent"
     wait_until 60 file_is "r$parent" "$T" new

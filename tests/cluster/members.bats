@@ -97,7 +97,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     find "$QFS_ROOT/m1/.quorum/members" -mindepth 1 -delete 2>/dev/null || true # what clears a tree gives no orders
     python3 -c 'import shutil, sys; shutil.rmtree(sys.argv[1], ignore_errors=True)' "$QFS_ROOT/m1/.quorum/members"
     same "members" "$(ls "$QFS_ROOT/m1/.quorum/members" | paste -sd' ')" '1 2 3'
-    on 1 expect_log 'takes no member out of the cluster'
+    on 1 expect_log 'rm -r cannot remove a member'
     rmdir "$QFS_ROOT/m1/.quorum/members/3"
     on 3 daemon_gone 3
     on 3 expect_log 'the member stops: member [12] says: member 3 was removed'

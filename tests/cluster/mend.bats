@@ -34,7 +34,7 @@ listen_of() { cat "$QFS_ROOT/m$1/.quorum/config/listen"; }
 is_like_member() { [ "$(cat "$QFS_ROOT/m$1/.quorum/hash")" = "$(cat "$QFS_ROOT/m$INVITER/.quorum/hash")" ]; }
 
 @test "a reader whose database is overwritten mounts, shows no empty tree, and fetches another" {
-    allow_log 'this reader gives up its database'
+    allow_log 'this reader discards its database'
     readers_add "$R"
     readers_end "$R"
     member_end "$A"
@@ -54,7 +54,7 @@ is_like_member() { [ "$(cat "$QFS_ROOT/m$1/.quorum/hash")" = "$(cat "$QFS_ROOT/m
 # bats test_tags=slow
 @test "a reader mends each kind of damage, also if it is stopped before it has a copy" {
     local damage
-    allow_log 'this reader gives up its database'
+    allow_log 'this reader discards its database'
     readers_add "$R"
     for damage in 'rm "$0"' ': >"$0"' 'truncate -s 9000 "$0"' 'echo x >"${0%/*}/CURRENT"' 'rm "${0%/*}/CURRENT"' \
         'dd if=/dev/zero of="$0" bs=4096 seek=2 count=3 conv=notrunc status=none'; do

@@ -204,7 +204,7 @@ lone_member() {
     q invite "$M1" >/dev/null
     [[ $(cat "$M1/.quorum/invitations") =~ ^[0-9a-f]{64}\ 1\ [0-9]+s$ ]]
     fails_with 'from 1 to 100000' reader_line --uses 100001
-    fails_with 'more machines join with --reader' q invite "$M1" --uses 65
+    fails_with 'more machines join, add --reader' q invite "$M1" --uses 65
     fails_with '--leaf needs --reader' q invite "$M1" --leaf
     fails_with 'at most 366d' reader_line --for 367d
     fails_with 'takes no value' q invite "$M1" --reader=no
@@ -218,7 +218,7 @@ lone_member() {
     line=$(reader_line --leaf --read-only)
     run reader_join r2 "$line"
     has "$output" 'root of this machine can read the whole tree'
-    has "$output" 'opens no port and feeds no other readers: it was invited as a leaf'
+    has "$output" 'opens no port and feeds no other readers: its join token was created with --leaf'
     fails_with 'join token' reader_join r3 "$line"
     readers_start r2
     same "its ports" "$(listens_at r2)" ''
@@ -248,7 +248,7 @@ lone_member() {
     allow_log 'takes no locks|serving .* before it has caught up'
     lone_member
     sqlite3 "$L/app.db" 'CREATE TABLE t(v); INSERT INTO t VALUES(42)'
-    fails_with 'carries only local' reader_line --reads leased
+    fails_with 'can set is local' reader_line --reads leased
     fails_with '--reads needs --reader' q invite "$L" --reads local
     line=$(reader_line --read-only --reads local --uses 2)
     reader_join rtyped "$line" --reads leased >/dev/null
@@ -317,7 +317,7 @@ lone_member() {
     file_is rc f 'from the last one'
 
     member_end "$LONE"
-    for name in ra rb rc; do wait_until 30 says "$name" 'reads-behind cannot be kept'; done
+    for name in ra rb rc; do wait_until 30 says "$name" 'the lag exceeds the setting reads-behind'; done
     fails_with 'NOT HEALTHY' q status "$QFS_ROOT/mrb"
     same "a read within reads-behind" "$(cat "$QFS_ROOT/mrc/f")" 'from the last one'
     same "local/" "$(cat "$QFS_ROOT/mra/.quorum/local/f")" 'from the last one'
@@ -527,7 +527,7 @@ asks() {
     rm -r "$QFS_ROOT/d$LONE"
     q init "$QFS_ROOT/d$LONE" --listen "$address" --closed yes "${PATIENT[@]}"
     members_start "$LONE"
-    fails_with 'another one answers there than the join token names' reader_join rastray "$line"
+    fails_with 'is not the one that the join token names' reader_join rastray "$line"
 }
 
 is_past() { ((${EPOCHREALTIME/[.,]/} > $1)); }

@@ -4,7 +4,7 @@
 setup_file() {
     root_file
     allow_coming_and_going
-    allow_log 'voters tolerate|the parent is lost|leaving the parent'
+    allow_log 'voters tolerate|the parent is lost|leaving the parent|and looks for another:'
 }
 teardown_file() { nothing_left; }
 

@@ -86,7 +86,7 @@ load remedies
         quorumfs stop "$M1" --keep-mount
     kill -9 "$(on 1 daemon_pid)"
     on 1 daemon_gone 137
-    says 0 'umount takes its mount away' quorumfs stop "$M1"
+    says 0 'umount removes its mount' quorumfs stop "$M1"
     umount "$M1"
     starts 1 --linger 60s
     exec 8<"$M1"
@@ -215,7 +215,7 @@ load remedies
     says 1 'give its number' quorumfs member demote "$HOSTNAME" --mount "$M1"
     quorumfs member demote 3 --mount "$M1"
     fails_with '' find "$M1/.quorum/members/3" -delete
-    grep -F 'takes no member out of the cluster: rmdir alone does' "$M1/.quorum/why"
+    grep -F 'cannot remove a member from the cluster: use rmdir' "$M1/.quorum/why"
     rmdir "$M1/.quorum/members/3"
     absent "$M1/.quorum/members/3"
 }
@@ -256,7 +256,7 @@ load remedies
 
 @test "more leaves than the members can feed: a higher feeds" {
     one_with_tls
-    says 0 'raise feeds on the members, or invite some readers without --leaf' \
+    says 0 'raise the setting feeds on the members, or invite some readers without --leaf' \
         invitation --reader --leaf --uses 200
     is_quiet invitation --reader --uses 200
     member_stop 1
@@ -377,7 +377,7 @@ load remedies
     seq 10000 >conf/a
     tar czf conf.tgz conf
     fails_with '' dd if=conf.tgz of="$txn/tree.tar" conv=fsync
-    grep -F 'as by: zcat conf.tgz > tree.tar' "$M1/.quorum/why"
+    grep -F 'as in: zcat conf.tgz > tree.tar' "$M1/.quorum/why"
     rmdir "$txn" && mkdir "$txn"
     zcat conf.tgz >"$txn/tree.tar"
     echo >"$txn/commit"
@@ -450,7 +450,7 @@ tokens() { quorumfs token "$@" --mount "$M1"; }
     echo later >"$M1/conf/a"
     tokens create t --history other -o token
     says 1 'quorumfs token update changes its rights' tokens create t --history conf
-    says 0 '--since changes that' tokens update t --history conf
+    says 0 'give --since REV' tokens update t --history conf
     fails_with 'older than the token may see' quorumfs get conf/a --at "$first" --token-file token
     tokens update t --history conf --since "$first"
     same "the old content" "$(quorumfs get conf/a --at "$first" --token-file token)" one
@@ -499,13 +499,13 @@ tokens() { quorumfs token "$@" --mount "$M1"; }
 @test "follow of a file, and without a place for its state: --plain, and --state" {
     one_member
     published
-    says 1 '--plain follows a file. If DIR is to be that file, first remove the empty directory' \
+    says 1 'give --plain. If DIR is to be that file, first remove the empty directory' \
         follows conf/a a
     rmdir a
     follows conf/a a --plain
     cmp conf/a a
     XDG_STATE_HOME='' HOME='' says 2 'give --state DIR' follows conf live --plain
-    XDG_STATE_HOME=$S/conf says 1 '--state names another place' follows conf live --plain
+    XDG_STATE_HOME=$S/conf says 1 'choose another place with --state' follows conf live --plain
     XDG_STATE_HOME='' HOME='' follows conf live --plain --state mine
     diff -r conf live
 }
@@ -538,7 +538,7 @@ tokens() { quorumfs token "$@" --mount "$M1"; }
     follows next live --plain
     diff -r "$M1/next" live
     echo damaged >"$(find state -name manifest)"
-    says 1 'removing it deletes no files' follows next live --plain
+    says 1 'remove that file, which deletes none of the copied files' follows next live --plain
     rm "$(advised 'cannot read "([^"]*)"')"
     follows next live --plain
     diff -r "$M1/next" live

@@ -73,7 +73,7 @@ mounts_there() {
     there ./program mount "$S/of-root" "$S/mnt"
     kill -9 "$(<of-root/lock)"
     wait_until 30 flock -n of-root/lock true
-    says 1 'cannot be taken away: run umount -l on it' mounts_there "${NOBODY[@]}"
+    says 1 'cannot be removed: run umount -l on it' mounts_there "${NOBODY[@]}"
     there umount -l "$S/mnt"
     mounts_there "${NOBODY[@]}"
 }
@@ -151,7 +151,7 @@ mounts_there() {
     member_stop 1
     cp -a "$D1" copy
     truncate -s 5 "$D1/raft/epoch"
-    says 1 'of a cluster of one put back a copy of the whole data directory' quorumfs mount "$D1" "$M1"
+    says 1 'in a cluster of one, put back a copy of the whole data directory' quorumfs mount "$D1" "$M1"
     rm -r "$D1" && cp -a copy "$D1"
     starts 1
     file_is 1 f v
@@ -215,7 +215,7 @@ mounts_there() {
     quorumfs init "$D1" --listen "$A1" --closed yes
     says 1 'leave out those of the CA itself' \
         quorumfs mount "$D1" "$M1" --tls-ca "$S/ca.pem" --tls-cert "$S/chain.pem" --tls-key "$S/locked.key"
-    says 1 'has a password: a member starts alone, so it needs one without' \
+    says 1 'has a password: a member starts unattended, so it needs a key without' \
         quorumfs mount "$D1" "$M1" --tls-ca "$S/ca.pem" --tls-cert "$S/host.pem" --tls-key "$S/locked.key"
     openssl pkey -in locked.key -passin pass:secret -out open.key
     starts 1 --tls-ca "$S/ca.pem" --tls-cert "$S/host.pem" --tls-key "$S/open.key"
@@ -272,7 +272,7 @@ to_full_disk() { "$@" >/dev/full; }
 @test "a secret that could not be printed: token rotate" {
     one_with_tls
     published
-    says 1 'cannot be printed, so make another one' to_full_disk quorumfs token create t --read conf --mount "$M1"
+    says 1 'cannot be printed, so create another one' to_full_disk quorumfs token create t --read conf --mount "$M1"
     quorumfs token rotate t -o token --mount "$M1"
     same "the file" "$(quorumfs get conf/a --token-file token)" one
 }
@@ -338,7 +338,7 @@ to_full_disk() { "$@" >/dev/full; }
     mount --mkdir -t tmpfs none live
     quorumfs follow "$M1/conf" "$S/live" --once
     echo bad >"$M1/conf/a"
-    says 0 'a service that reads all below it needs the path' quorumfs follow "$M1/conf" "$S/live" --once --check true
+    says 0 'a service that reads everything below that directory needs the path' quorumfs follow "$M1/conf" "$S/live" --once --check true
     echo worse >"$M1/conf/a"
     fails_with '' quorumfs follow "$M1/conf" "$S/live" --once \
         --check "grep -Rh . $S/live >$S/all; grep -Rh . $(advised 'needs the path "([^"]*)"') >$S/seen; false"

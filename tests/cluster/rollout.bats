@@ -154,7 +154,7 @@ wait_through() {
     echo 1 >"$M2/t"
     ! wait_through mv "$M2/t" "$dest/old" || false
     grep 'nothing differs' "$S/said.out"
-    grep 'may not have been tried .*old" was made since' "$S/said"
+    grep 'may not have been tried .*old" was created after' "$S/said"
 }
 
 @test "--undo puts back an announced file that it has overwritten, and leaves a later directory" {
@@ -191,7 +191,7 @@ is_not_undone_after() {
     is_not_undone_after 'touch conf' 'revision .* has changed'
     is_not_undone_after "mv conf ../$T-moved" 'revision .* has changed'
     absent "$M1/$T/conf"
-    is_not_undone_after 'echo 1 >conf' 'a later revision has taken it back already'
+    is_not_undone_after 'echo 1 >conf' 'a later revision has undone it already'
 }
 
 # bats test_tags=slow

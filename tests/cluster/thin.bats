@@ -130,7 +130,7 @@ fetch_slowly() { # fetch_slowly [RATE]
     member_kill "$donor"
     throttle 4
     wait_until 20 has_copies $((before + 1))
-    ! grep 'its copy of the database has not come' "$QFS_ROOT/mr4.log" || fail "it has left a sound member"
+    ! grep 'its copy of the database has not arrived' "$QFS_ROOT/mr4.log" || fail "it has left a sound member"
 }
 
 # bats test_tags=long

@@ -217,7 +217,7 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     else
         within 30 "$NEW" init "$QFS_ROOT/unheard" --join "$("$NEW" invite "$M1" --reader)"
         wait_until 20 grep -q '^readers_known: 1$' "$q/status"
-        has "$(within 30 "$NEW" status "$M1")" 'some readers are not heard'
+        has "$(within 30 "$NEW" status "$M1")" 'some readers do not answer'
     fi
     within 20 sh -c "echo 7 >'$q/config/level'"
     wait_until 20 level_is 7
@@ -249,7 +249,7 @@ door_has() { [ "$(ctl get --print-value-only "$1")" = "$2" ]; }
     [[ $RELEASE != f644c60 && $RELEASE != ff248f68 && $RELEASE != c1222c0e && $RELEASE != 60e9f7e9 && $RELEASE != 3cb3e58f ]] || expected='"revision"' # it signs tokens as this release does; after the others, clients log in again
     has "$(post kv/range '{"key":"AA=="}' -H "Authorization: $token")" "$expected"
     (($(<"$MNT/.quorum/config/level") >= 6)) ||
-        fails_with 'a move needs level 6' within 60 "$NEW" migrate "http://$ETCD" "http://$ETCD"
+        fails_with 'migrate needs level 6' within 60 "$NEW" migrate "http://$ETCD" "http://$ETCD"
     ctl --user root:top user add bob:pw && ctl --user root:top user grant-role bob root
     ctl --user root:top auth enable
     same "with a role" "$(ctl --user bob:pw get /secret --print-value-only)" v

@@ -95,7 +95,7 @@ in_order() {
 
 # A failure that only draws a warning leaves the new revision in use.
 is_told_and_whole() {
-    grep -Eq 'Input/output error|cannot make the links of the copy' said
+    grep -Eq 'Input/output error|cannot create the symbolic links' said
     same "exit status and content" "$1 $(<work/live/conf)" "$(($1 != 0)) $(($1 ? 1 : 2))"
 }
 

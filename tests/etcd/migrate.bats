@@ -137,8 +137,8 @@ has_less_than() { (($(old_time_of "$1") < $2)); }
     old --user root:top snapshot save "$S/snap.db"
     etcd_end
     head -c -4096 "$S/snap.db" >"$S/cut.db"
-    fails_with 'is damaged, or cut off' migrate "$S/cut.db" "$NEW"
-    fails_with 'is no snapshot of etcd 3' migrate "$PKI/ca.pem" "$NEW"
+    fails_with 'is damaged, or truncated' migrate "$S/cut.db" "$NEW"
+    fails_with 'is not a snapshot of etcd 3' migrate "$PKI/ca.pem" "$NEW"
     has "$(migrate "$S/snap.db" "$NEW")" '502 keys, 2 leases, 2 users, 2 roles'
     same keys "$(keys_of ctl --user root:top)" "$keys"
     same "the holder" "$(ctl --user 'ann:gräße' get --prefix /app/lock/ --sort-by CREATE --limit 1)" "/app/lock/$first"

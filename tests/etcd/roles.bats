@@ -83,7 +83,7 @@ refuses() { has "$(as "$ROOT" "auth/$2" "$3")" "$1"; }
     refuses "user name already exists" user/add '"name":"ann","options":{"no_password":true}'
     refuses "user name is empty" user/add '"options":{"no_password":true}'
     refuses "at most 128 bytes" role/add "\"name\":\"$(printf %0129d 0)\""
-    refuses "of crypt(3)" user/add "\"name\":\"cy\",\"hashedPassword\":\"$(b64 "$HASH\nx:0:0:*")\""
+    refuses "a crypt(3) hash" user/add "\"name\":\"cy\",\"hashedPassword\":\"$(b64 "$HASH\nx:0:0:*")\""
     refuses "user name not found" user/delete '"name":"cy"'
     refuses "role name already exists" role/add '"name":"app"'
     refuses "role name not found" user/grant '"user":"ann","role":"none"'

@@ -200,7 +200,7 @@ def frames() -> None:
     ]:
         sock = connect()
         sock.sendall(sent)
-        expect(f"{sent[:50]!r}", b"quorumfs: the request is no HTTP" in rest_of(sock), True)
+        expect(f"{sent[:50]!r}", b"quorumfs: the request is not valid HTTP" in rest_of(sock), True)
     sock = connect()
     sock.sendall(b"PRI * HTTP/9" + bytes(30))
     rest_of(sock)
@@ -210,7 +210,7 @@ def messages() -> None:
     bad = "3 quorumfs: the AlarmRequest is malformed: "
     client = Http2()
     for body, wanted in [
-        (message(b"\x0a\x05ab"), bad + "it is no protobuf of that type"),
+        (message(b"\x0a\x05ab"), bad + "it is not a protobuf message of that type"),
         (message(b"abcdef")[:-1], bad + "it is cut off"),
         (b"", bad + "the call has no message"),
         (b"\1\0\0\0\0", "12 quorumfs: compressed messages are not supported"),

@@ -81,7 +81,7 @@ refused() { fails_with "$1" quorumfs serve "$DIR" "${@:2}" && absent "$DIR"; }
     refused 'etcd-cert is not set' --etcd "https://$ETCD"
     refused "etcd-cert, etcd-key or etcd-ca: cannot read \"$S/none\": No such file" --etcd "https://$ETCD" \
         --etcd-cert "$S/none"
-    refused 'etcd-crl would refuse nobody' --etcd "http://$ETCD" --etcd-crl "$S/none"
+    refused 'etcd-crl would have no effect' --etcd "http://$ETCD" --etcd-crl "$S/none"
     refused 'no such user' --etcd "http://$ETCD" --etcd-user no-such-user
     fails_with 'would be hidden by the mount' quorumfs mount "$DIR" "$MNT" --etcd "unix:$MNT/socket"
 }

@@ -187,7 +187,7 @@ key() { printf %s "${T#"$MNT"}$1" | base64 -w0; }
         ${change#*:}
         [ -n "$(token_of ann secret)" ]
     done
-    expect_log 'etcd-users does not count: others may read or write it'
+    expect_log 'etcd-users is ignored: others may read or write it'
 }
 
 @test "a file of users from another editor is understood, and a bad line costs only itself" {
@@ -195,7 +195,7 @@ key() { printf %s "${T#"$MNT"}$1" | base64 -w0; }
         "cy:1:1:$HASH\r\ncy:2:2:$HASH\r\ndee:7:7:$HASH"
     [ -n "$(token_of ann secret)" ] && [ -n "$(token_of dee secret)" ] || false
     same "tokens of bad lines" "$(token_of bob plain)$(token_of cy secret)" ""
-    expect_log 'etcd-users: line 4 does not count: its HASH is'
+    expect_log 'etcd-users: line 4 is ignored: its HASH is'
 }
 
 @test "a certificate names its user, and one of another authority is refused" {

@@ -22,5 +22,5 @@ load ../lib/manual
 @test "why does not blame the empty line of a commit for a malformed condition" {
     one_member
     at 1 bash -c 'cd /mnt/q/.quorum && mkdir txn/t && ! echo nonsense >txn/t/require && ! echo >txn/t/commit'
-    same why "$(at 1 cat /mnt/q/.quorum/why)" "txn/t/commit: an earlier write was refused; see the file status"
+    same why "$(at 1 cat /mnt/q/.quorum/why)" "txn/t/commit: an earlier write was refused; the transaction's file \"status\" says why"
 }

@@ -28,7 +28,7 @@ make_room() { rm -f "$(disk_of "$1")"/filler.*; }
 refuses_writes() { [[ $(within 60 touch "$QFS_ROOT/m$1" 2>&1) == *"No space left"* ]]; }
 
 allow_full_disks() {
-    allow_log 'ballast|no space left|is nearly full|is filling up|takes no changes until there is disk space'
+    allow_log 'ballast|emergency reserve|no space left|is nearly full|is filling up|takes no changes until there is disk space'
 }
 
 # The disks are taken away lazily, since the members still run on them.

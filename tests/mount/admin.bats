@@ -56,7 +56,7 @@ stop_background() { unmount "$MNT" && wait_until 10 flock -n "$DIR/lock" true; }
     mkdir "$DIR"
     echo 'listen = "host1"' >"$DIR/quorumfs.conf"
     fails_with 'leave out the quotes' quorumfs init "$DIR"
-    fails_with 'stands in brackets' quorumfs init "$DIR.2" --listen ::1
+    fails_with 'must be in brackets' quorumfs init "$DIR.2" --listen ::1
 }
 
 @test "why has the reason of a refused rmdir of a member, and touch finds no lease that has gone" {

@@ -32,7 +32,7 @@ load ../lib/commands
 @test "backup replaces only a backup, and leaves nothing when it fails" {
     daemon_start
     mkdir -m 777 to && echo mine >to/notes
-    ends_with 1 'is no backup' quorumfs backup to/notes
+    ends_with 1 'is not a backup' quorumfs backup to/notes
     ends_with 2 'name a FILE outside' quorumfs backup "$MNT"
     ends_with 1 'No such file' quorumfs backup to/none/b.db
     ends_with 1 'only root' as_user backup to/b.db

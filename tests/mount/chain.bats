@@ -59,7 +59,7 @@ health() { cat "$MNT/.quorum/health"; }
 @test "an authority in its last year is no reason to warn, but a certificate that has not begun is" {
     start_with '+200 days' '+1 year' '+1 day'
     same health "$(health)" \
-        'the certificate "/CN=machine" has not begun by the clock of this machine'
+        'the certificate "/CN=machine" is not valid yet by the clock of this machine'
 }
 
 # bats test_tags=slow
@@ -72,6 +72,6 @@ health() { cat "$MNT/.quorum/health"; }
     sign machine middle '+1 day' '+18 months'
     cat machine.key machine.pem middle.pem >renewed.pem
     mv renewed.pem chain.pem
-    wait_until 60 grep -q 'has not begun' "$MNT/.quorum/health"
+    wait_until 60 grep -q 'is not valid yet' "$MNT/.quorum/health"
     same "the end of what is in use" "$(end_of_chain)" "$end"
 }

@@ -22,7 +22,7 @@ health_has() { grep -q "$1" "$MNT/.quorum/health"; }
     daemon_start
     save "$MNT/f" kept
     daemon_stop
-    allow_log 'ballast|no session yet|for reading: a disk is full|no space left'
+    allow_log 'reserved space|emergency reserve|no session yet|for reading: a disk is full|no space left'
     rm "$DIR/ballast"
     fill_disk $((200 << 10))
     daemon_start
@@ -69,8 +69,8 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
         put_large f
     done
     ((warned >= 64)) || fail "health has warned only $warned MiB before"
-    expect_log 'passes the bookmark "first"'
-    expect_log 'passes the bookmark "second"'
+    expect_log 'despite the bookmark "first"'
+    expect_log 'despite the bookmark "second"'
     for _ in {1..200}; do put_large f; done
     quorumfs backup "$MNT" "$S/backup.db"
 }
@@ -111,7 +111,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     truncate -s 2G image && mkfs.btrfs -q image >/dev/null && mkdir disk && mount -o loop image disk
     btrfs quota enable disk && btrfs qgroup limit 180M disk
     start_on_disk
-    allow_log 'ballast|no space left|disk.* (is|nearly) full|is filling up|commit: |no session yet'
+    allow_log 'reserved space|emergency reserve|no space left|disk.* (is|nearly) full|is filling up|commit: |no session yet'
     while put_large "f$n" 2>"$S/err"; do n=$((n + 1)); done
     grep -i 'no space left' "$S/err" "$MNT.log" || fail "$(cat "$S/err" "$MNT.log")"
     force_unmount "$MNT"
@@ -137,7 +137,7 @@ has_forgotten() { (($(<"$MNT/.quorum/compact") > $1)); }
     start_on_disk
     save "$MNT/f" old
     daemon_stop
-    allow_log 'ballast|no space left|disk.* (is|nearly) full|is filling up|commit: |no session yet'
+    allow_log 'reserved space|emergency reserve|no space left|disk.* (is|nearly) full|is filling up|commit: |no session yet'
     rm "$DIR/ballast"
     btrfs filesystem sync "$S/disk"
     btrfs qgroup limit 14M "$S/disk"
@@ -165,7 +165,7 @@ two_members() {
     local port
     port=$(next_ports)
     allow_coming_and_going
-    allow_log 'ballast|takes no changes until there is disk space|replica: .*2 voters|no space left'
+    allow_log 'reserved space|emergency reserve|takes no changes until there is disk space|replica: .*2 voters|no space left'
     small_disk
     quorumfs init "$DIR" --listen "127.0.0.1:$port" "${PATIENT[@]}"
     daemon_start

@@ -537,7 +537,7 @@ compacted_beyond() { [ "$(cat "$Q/compact")" -gt "$1" ]; }
     many_puts 500
     wait_until 10 compacted_beyond $((r - 1))
     same "held" "$(cat "$Q/compact")" "$r"
-    allow_log 'passes the bookmark "slow"'
+    allow_log 'despite the bookmark "slow"'
     many_puts 300
     wait_until 10 compacted_beyond "$r"
     same "still there" "$(cat "$Q/bookmarks/slow/revision")" "$r"

@@ -90,12 +90,12 @@ to undo this: quorumfs rollback $T/deep/app $before"
     ends_with 1 'is not: remove that first' quorumfs publish "$S/src" file
     ends_with 1 "\"$t/file\" is not a directory" quorumfs publish "$S/src" file/below
     ends_with 1 'not on a quorumfs' quorumfs publish "$S/src" "$S/elsewhere"
-    ends_with 1 'no part of the tree' quorumfs publish "$S/src" "$MNT/.quorum/config"
+    ends_with 1 'not part of the tree' quorumfs publish "$S/src" "$MNT/.quorum/config"
     ends_with 2 'would replace the whole tree' quorumfs publish "$S/src" "$MNT"
-    ends_with 2 'empty word' quorumfs publish "$S/src" ''
+    ends_with 2 'empty string' quorumfs publish "$S/src" ''
     ends_with 1 'Permission denied' as_user publish "$S/src" app
     mkfifo "$S/src/pipe"
-    ends_with 1 "\"$S/src/pipe\" is no file" quorumfs publish "$S/src" app
+    ends_with 1 "\"$S/src/pipe\" is not a file" quorumfs publish "$S/src" app
     rm "$S/src/pipe" && truncate -s 20M "$S/src/large"
     ends_with 1 'max-value allows' quorumfs publish "$S/src" app
     rm "$S/src/large" && chmod 600 "$S/src/f" && chmod 777 .
@@ -147,7 +147,7 @@ paused_before_commit() {
     same attributes "$(getfattr -d a/b/f)" ''
     ends_with 1 "did not exist at $good: rm removes it" quorumfs rollback a/b/later "$good"
     ends_with 1 'out of range' quorumfs rollback a 99999999
-    ends_with 1 'before the tree was made' quorumfs rollback "$MNT" 2001-01-01
+    ends_with 1 'before the tree was created' quorumfs rollback "$MNT" 2001-01-01
     ends_with 2 'bad revision "b"' quorumfs rollback a b
     ends_with 2 'publish SRC DEST --dry-run' quorumfs diff /etc a
 }
@@ -255,7 +255,7 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     good=$(rev)
     chgrp 1234 app/regrouped && rm app/{removed,foreign}
     same warning "$(GROUPS_OF_USER=77 as_user rollback app "$good" 2>&1 >/dev/null)" \
-        'quorumfs: only root can give 1 of the names their old owner and group'
+        'quorumfs: only root can give 1 of the files their old owner and group'
     same groups "$(stat -c '%g %a' app/{regrouped,removed,foreign} | paste -sd,)" \
         '77 644,77 2750,1234 644'
     GROUPS_OF_USER=77 ends_with 0 'nothing differs' as_user rollback app "$good"
@@ -268,7 +268,7 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     good=$(rev)
     rm app/{own,theirs}
     same warning "$(GROUPS_OF_USER=77 as_user rollback app "$good" 2>&1 >/dev/null)" \
-        'quorumfs: only root can give 1 of the names their old owner and group'
+        'quorumfs: only root can give 1 of the files their old owner and group'
     same groups "$(stat -c '%g %a' app/{own,theirs} | paste -sd,)" '77 4750,77 644'
 }
 

@@ -121,7 +121,7 @@ END
 
 # bats test_tags=slow
 @test "no worker for a while: what waits is told when there is one" {
-    allow_log 'no worker can be had now'
+    allow_log 'cannot start a helper process for inotify'
     cd "$QFS_ROOT"
     daemon_stop
     touch "$S/none"
@@ -129,7 +129,7 @@ END
     cd "$T"
     record "$S/events" "$T"
     remote 'put f v'
-    expect_log 'no worker can be had now'
+    expect_log 'cannot start a helper process for inotify'
     same told "$(metric replayed_total)" 0
     rm "$S/none"
     told

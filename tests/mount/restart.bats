@@ -468,7 +468,7 @@ open(sys.argv[2], "w").write(said)' "$1" "$S/closed" 3>&- &
     wait_until 10 test -e "$S/closed.now"
     waits $CLOSING
     stat -f "$MNT" >/dev/null # requests are read in their order
-    allow_log 'cannot be looked at: its thread is left behind'
+    allow_log 'stops without waiting for a thread that hangs'
     kill -TERM "$(daemon_pid)"
     wait $CLOSING # when its time is up, and the end of the file is what commits
     same close "$(cat "$S/closed")" 'Connection timed out'

@@ -71,9 +71,9 @@ cluster_of() { # cluster_of FILE [OPTION...]: the id of the cluster that init ma
 @test "a key file that is cut, changed or in UTF-16 is refused" {
     cluster_of "$S/key"
     head -c 50 "$S/key" >"$S/cut"
-    fails_with 'is cut or changed' cluster_of "$S/cut"
+    fails_with 'is truncated or changed' cluster_of "$S/cut"
     sed 's/-0/-1/; t; s/-./-0/' "$S/key" >"$S/changed"
-    fails_with 'is cut or changed' cluster_of "$S/changed"
+    fails_with 'is truncated or changed' cluster_of "$S/changed"
     iconv -t UTF-16 "$S/key" >"$S/wide"
     fails_with UTF-16 cluster_of "$S/wide"
 }

@@ -163,7 +163,7 @@ E
     daemon_start
     echo v >"$MNT/f"
     head -c $(($(stat -f -c '%a * %S' "$DISK") - 58000000)) /dev/zero >"$DISK/filler"
-    allow_log 'no snapshot could be made'
+    allow_log 'cannot create .quorum/snapshot.db'
     fails_with 'No space left' cat "$MNT/.quorum/snapshot.db"
     echo w >"$MNT/f"
     rm "$DISK/filler"
@@ -293,8 +293,8 @@ f = open(sys.argv[1], "r+b"); f.seek(int(sys.argv[2])); b = f.read(1)[0]; f.seek
     cp "$S"/db/state-1.db* "$S/old/"
     segment=$(ls "$S"/old/raft/0* | tail -n 1)
     flip "$segment" 60
-    refused 'is damaged behind index' --from "$S/old"
-    refused 'a copy of this one that has no "raft"' --from "$S/old"
+    refused 'is damaged after index' --from "$S/old"
+    refused 'a copy of this one without "raft"' --from "$S/old"
     mv "$S/old/raft" "$S/raft"
     new_cluster --from "$S/old" >"$S/said" 2>&1 || fail "$(cat "$S/said")"
     new_mount

@@ -222,12 +222,12 @@ with tarfile.open(fileobj=sys.stdout.buffer, mode="w|", format=tarfile.PAX_FORMA
     refuses '"../x" leads out of the tree' tar -c -P -C "$S/in" --transform "s,.*one,../x," "$t/one"
     refuses '"/x" leads out of the tree' tar -c -P -C "$S/in" --transform "s,.*one,/x," "$t/one"
     refuses '".quorum/x": operation not permitted' tar -c -C "$S/in" --transform "s,.*one,.quorum/x," "$t/one"
-    refuses 'this is not a tar archive; one that is compressed has to be unpacked on its way, as by: zcat conf.tgz > tree.tar' tar -cz -C "$S/in" "$t"
+    refuses 'this is not a tar archive; decompress a compressed one first, as in: zcat conf.tgz > tree.tar' tar -cz -C "$S/in" "$t"
     refuses 'it was closed before the end of the archive' head -c 15000 <(tar -c -C "$S/in" "$t/big")
     refuses 'this is not a tar archive, or only its beginning' echo hello
-    refuses 'a header is damaged, or one more archive follows: write each to a file tree.tar that was opened for it' \
+    refuses 'a header is damaged, or one more archive follows: open tree.tar again for each archive' \
         bash -c 'for b in 1 20; do tar -c -b $b -C "$1" "$2/one"; tar -c -C "$1" "$2/big"; done' - "$S/in" "$t"
-    refuses 'a header is damaged, or one more archive follows: write each to a file tree.tar that was opened for it' \
+    refuses 'a header is damaged, or one more archive follows: open tree.tar again for each archive' \
         cat <(tar -c -b 1 -C "$S/in" "$t/one"; tar -c -C "$S/in" "$t/one")
     tar -cf "$S/zeroed" -C "$S/in" "$t/one" "$t/big" "$t/one"
     dd if=/dev/zero of="$S/zeroed" bs=512 seek=2 count=1 conv=notrunc status=none

@@ -186,8 +186,8 @@ status_for_user() { # status_for_user NAME...: user 1234 unpacks these names of 
 
 @test "a damaged header is refused, and a small compressed archive gets its hint" {
     refuses 'the archive is damaged: Ignoring malformed pax extended attribute' odd damaged
-    refuses "this is not a tar archive; one that is compressed has to be unpacked on its way,\
- as by: zcat conf.tgz > tree.tar" pack -z "$t"
+    refuses "this is not a tar archive; decompress a compressed one first,\
+ as in: zcat conf.tgz > tree.tar" pack -z "$t"
 }
 
 @test "a program that gives its copy a mode and a time can copy to tree.tar" {

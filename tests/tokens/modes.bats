@@ -185,7 +185,7 @@ permissions() { (cd etc && stat -c '%g:%a' "$@" | xargs); }
     chmod 750 "$tree"
     install -d -m 750 own
     install -d -m 750 -g 33 other meant
-    once other --plain 2>&1 | grep 'other" lets in another group'
+    once other --plain 2>&1 | grep 'other" gives access to a different group'
     same mode "$(stat -c %a other/conf)" 644
     same warnings "$({ once other --plain && once own --plain && once meant --plain --owner 0:33; } 2>&1 >/dev/null)" ''
 }

@@ -234,7 +234,7 @@ teardown() { leave_token_test; }
     head -c 90 line >short
     ends_with 2 'copy all of the token' stranger follow . live --line short --once
     ends_with 2 'nobody sees the secret' stranger follow . live --line "$(cat line)" --once
-    ends_with 2 'so --once cannot have it' stranger follow . live --line line --once --delay 1m
+    ends_with 2 'cannot be combined with --once' stranger follow . live --line line --once --delay 1m
     before=$(cat "$M1/.quorum/revision")
     echo 'reed x' >>"$M1/.quorum-parts/$T"
     ends_with 3 'do not know this token' stranger follow . live --line line --once
@@ -260,5 +260,5 @@ teardown() { leave_token_test; }
     fails_with 'Read-only' bash -c "echo 'read x' >>'$QFS_ROOT/mr2/.quorum-parts/$T'"
     fails_with 'Read-only' mv "$QFS_ROOT/mr2/.quorum-parts" "$QFS_ROOT/mr2/x"
     write_on r2 "$T/db/password" other
-    ends_with 2 'it has no %h' reader_line --write 'hosts/%h'
+    ends_with 2 '%h works only in access tokens' reader_line --write 'hosts/%h'
 }

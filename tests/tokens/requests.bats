@@ -31,7 +31,7 @@ check() { within 300 python3 -B "$BATS_TEST_DIRNAME/token_requests.py" "$1" "$M1
     (umask 0 && mkdir src && touch src/{conf,team} && mkdir -m 1777 src/spool && chmod 664 src/team)
     quorumfs token create "$T" --publish "$T" -o token --mount "$M1"
     quorumfs publish src "$T/nginx" --token-file token 2>said
-    grep 'only their owner may' said
+    grep 'writable only by their owner' said
     same modes "$(stat -c %a "$M1/$T/nginx"/{,conf,team,spool} | xargs)" '755 644 664 1777'
     quorumfs publish src "$T/nginx" --token-file token | grep 'nothing differs'
 }

@@ -44,7 +44,7 @@ is_undone() {
     quorumfs log "$D" -n 20
     quorumfs rollback "$D" --now
     diff -r good "$D"
-    ends_with 1 'has itself undone one' quorumfs rollback "$D" --now
+    ends_with 1 'was itself a rollback' quorumfs rollback "$D" --now
     "$@"
     quorumfs rollback "$T/conf" --token-file token
     diff -r good "$D"
@@ -203,7 +203,7 @@ os.rename(f.name, sys.argv[1])' "$D/site" "$@" 3>&-
     before=$(<"$M1/.quorum/revision")
     bash -c ': >"$0"; echo x >"$0"' "$D/site"
     goes_back_to_empty "$D/site" "$before" "$D" --now
-    ends_with 1 'has itself undone one' quorumfs rollback "$D" --now
+    ends_with 1 'was itself a rollback' quorumfs rollback "$D" --now
     quorumfs rollback "$D" "$before"
     for steps in 'os.truncate(p, 0); f = open(p, "a")' \
         'p += "2"; open(p, "x").close(); os.chmod(p, 0o600); f = open(p, "w")'; do
@@ -214,7 +214,7 @@ os.rename(f.name, sys.argv[1])' "$D/site" "$@" 3>&-
         save_after "$steps"
         quorumfs rollback "$D" "$before"
         diff -r good "$D"
-        ends_with 1 'has itself undone one' quorumfs rollback "$D" --now
+        ends_with 1 'was itself a rollback' quorumfs rollback "$D" --now
     done
 }
 
@@ -228,7 +228,7 @@ os.rename(f.name, sys.argv[1])' "$D/site" "$@" 3>&-
         same content "$(<"$path")" bad
         quorumfs rollback "$D" "$before"
         diff -r good "$D"
-        ends_with 1 'has itself undone one' quorumfs rollback "$D" --now
+        ends_with 1 'was itself a rollback' quorumfs rollback "$D" --now
     done
     truncate -s 0 "$D/site"
     echo bad >"$D/site"

@@ -144,7 +144,7 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     quorumfs put "$M1/$T/nginx/leased" x --ttl 1h && touch "$M1/$T/nginx"
     ends_with 1 "the revision before its last change is $good" quorumfs rollback "$M1/$T/nginx" "$bad" --now
     quorumfs rollback "$M1/$T/nginx"
-    ends_with 1 "name revision $good to speed that up" quorumfs rollback "$M1/$T/nginx" --now
+    ends_with 1 "name revision $good to deliver it" quorumfs rollback "$M1/$T/nginx" --now
     quorumfs rollback "$M1/$T/nginx" "$good" --now
     same 'content and marks' "$(cat "$M1/$T/nginx/conf") $(quorumfs log "$M1/$T" | grep -c -e --now)" '1 1'
     echo worse >"$M1/$T/nginx/conf" && quorumfs rollback "$M1/$T/nginx" --now

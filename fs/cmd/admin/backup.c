@@ -72,7 +72,7 @@ static int find_target(struct backup *b, const char *typed)
         return 0;
     }
     if (there && (!S_ISREG(st.st_mode) || (st.st_size > 0 && !is_backup(path))))
-        return client_fail(c, "\"%s\" is there and is no backup: remove it, or name another FILE",
+        return client_fail(c, "\"%s\" exists and is not a backup: remove it, or name another FILE",
                            typed);
     b->file = path;
     b->dir = dirname(client_format(c, "%s", path));
@@ -98,9 +98,9 @@ static const char *why_no_snapshot(int error)
 {
     switch (error) {
     case EACCES:
-        return "only root, or the user who has mounted, may";
+        return "only root, or the user who has mounted, may do this";
     case EBUSY:
-        return "two others are being made; try again later";
+        return "two other backups are being made; try again later";
     case ENOSPC:
         return "the disk of the data directory has no space for a copy of the database";
     default:

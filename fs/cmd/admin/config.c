@@ -17,7 +17,7 @@ static int fail(struct client *c, const char *what, const char *text, int error)
     if (c->reason)
         reason = c->reason;
     else if (error == ETIMEDOUT && text)
-        reason = "there was no answer in time; it may still take effect";
+        reason = "there was no answer in time; the change may still take effect";
     return client_fail(c, "cannot %s \"%s\": %s", text ? "write" : "read", what, reason);
 }
 
@@ -151,8 +151,9 @@ int client_control(struct client *c)
     if (!*file ||
         file[strspn(file, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./")] ||
         strstr(file, "..") || strstr(file, "snapshot.db"))
-        return client_usage(c, "\"%s\" is no control file with text, like health or members/2/role",
-                            file);
+        return client_usage(
+            c, "\"%s\" is not a control file that holds text, such as health or members/2/role",
+            file);
     status = endpoint_open_member(c);
     if (status)
         return status;

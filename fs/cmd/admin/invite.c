@@ -67,7 +67,7 @@ static const char *why_refused(int error)
     switch (error) {
     case EACCES:
     case EPERM:
-        return "only root may";
+        return "only root may do this";
     case ENOSPC:
         return "there are too many join tokens: quorumfs token revoke withdraws one";
     default:
@@ -104,8 +104,8 @@ static void warn_of_leaves(struct client *c, const struct invite_terms *t)
     places = feeds ? members * (feeds + REPLICA_FEEDS_SPARE) : 0;
     if (t->uses > places)
         client_warn("the members can relay changes to about %" PRId64
-                    " readers, and leaves relay to nobody: for more, raise feeds on the members, "
-                    "or invite some readers without --leaf",
+                    " readers, and readers with --leaf relay to nobody: for more, raise the "
+                    "setting feeds on the members, or invite some readers without --leaf",
                     places);
 }
 
@@ -165,13 +165,15 @@ static int take_carried(struct client *c, struct invite_terms *t)
         return client_usage(
             c, "--reads needs --reader: give a member its settings with quorumfs init");
     if (forget && !t->kind)
-        return client_usage(c, "--forget-after needs --reader: a member is never forgotten");
+        return client_usage(
+            c, "--forget-after needs --reader: an offline member is never removed automatically");
     if (forget && !opts_forget_after(forget, &t->carried.forget_after_s))
         return client_usage(
             c, "bad value \"%s\" for --forget-after: allowed is " OPTS_FORGET_ALLOWED, forget);
     if (reads && strcasecmp(reads, "local") != 0)
-        return client_usage(c, "bad value \"%s\" for --reads: a join token carries only local",
-                            reads);
+        return client_usage(
+            c, "bad value \"%s\" for --reads: the only value that a join token can set is local",
+            reads);
     return 0;
 }
 
@@ -181,14 +183,14 @@ static const char *fault_of_write(const char *typed, struct buf *writes)
     const char *fault = token_path_take(typed, NULL, writes), *path = buf_cstr(writes) + begin;
 
     if (fault || !*path)
-        return fault ? fault : "it is the root";
+        return fault ? fault : "it is the root of the tree";
     if (strstr(path, "%h"))
-        return "a reader names itself, so it has no %h";
+        return "%h works only in access tokens, because a reader chooses its own name";
     if (strpbrk(path, "\t\n\r"))
         return "it has a tab or a line break";
     if (*path == '.' && !token_path_is_within(path, ".quorum/locks"))
         return "it begins with a dot, and is not .quorum/locks/NAME";
-    return writes->len > STORE_WRITES_MAX ? "all paths together may have 2048 bytes" : NULL;
+    return writes->len > STORE_WRITES_MAX ? "all paths together may have at most 2048 bytes" : NULL;
 }
 
 /* A confined reader is a leaf, or it could write in the name of those that it feeds. */
@@ -236,7 +238,7 @@ static int take_terms(struct client *c, struct invite_terms *t)
     if (*end || t->uses < 1 || t->uses > max_uses)
         return client_usage(c, "bad value \"%s\" for --uses: allowed is a number from 1 to %ld%s",
                             c->option[CLIENT_USES], max_uses,
-                            t->kind ? "" : "; more machines join with --reader");
+                            t->kind ? "" : "; to let more machines join, add --reader");
     return take_writes(c, t) ? OPTS_EXIT_USAGE : take_carried(c, t);
 }
 

@@ -102,7 +102,8 @@ int client_lease_revoke(struct client *c)
                            name);
     if (error)
         return client_fail(c, "cannot revoke the lease \"%s\": %s", name,
-                           error == EPERM ? "only its owner or root may" : client_strerror(error));
+                           error == EPERM ? "only its owner or root may do this"
+                                          : client_strerror(error));
     printf("revoked the lease %s\n", name);
     return 0;
 }

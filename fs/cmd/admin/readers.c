@@ -92,7 +92,7 @@ int readers_list(struct client *c, const char *word, struct listed_readers *out)
 const char *readers_strerror(int error)
 {
     if (error == EACCES)
-        return "only root, or the user who has mounted, may";
+        return "only root, or the user who has mounted, may do this";
     if (error == EFBIG)
         return "the reports of followers with an access token are too large; quorumfs status "
                "--parts shows which token has many connections";
@@ -212,6 +212,6 @@ int readers_remove_away(struct client *c)
         removed++;
     }
     if (!removed)
-        printf("no reader has been away for so long\n");
+        printf("no reader has been offline for so long\n");
     return status;
 }

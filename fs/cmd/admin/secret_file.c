@@ -45,7 +45,7 @@ int secret_file_prepare(struct client *c, const char *text, struct secret_file *
         return client_fail(c, "cannot write \"%s\": %s", typed, strerror(errno));
     exists = !stat(out->path, &old);
     if (exists && !S_ISREG(old.st_mode))
-        return client_usage(c, "bad value \"%s\" for -o: it is no regular file", typed);
+        return client_usage(c, "bad value \"%s\" for -o: it is not a regular file", typed);
     if (exists && old.st_mode & (S_IRGRP | S_IROTH) && old.st_size)
         client_warn(
             "\"%s\" gets the mode 0600: a follower that is not its owner cannot read it then",
@@ -72,7 +72,7 @@ int secret_file_deliver(struct client *c, const struct secret_file *f)
             "the secret goes to a file that other users can read: chmod 600 it, or use -o FILE");
     if (fputs(f->text, stdout) < 0 || fflush(stdout))
         return client_fail(
-            c, "the new secret is in force, but cannot be printed, so make another one: %s",
+            c, "the new secret is already valid, but cannot be printed, so create another one: %s",
             strerror(errno));
     return 0;
 }

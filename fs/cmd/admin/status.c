@@ -193,7 +193,7 @@ static void print_notes(struct client *c, const struct report *r)
     if (number_of(r, "readers_fed") && number_of(r, "readers_level") < level)
         printf("  note: upgrade the readers first, since some would stop at that level\n");
     else if (level && number_of(r, "readers_fed") < number_of(r, "readers_known"))
-        printf("  note: some readers are not heard, and those of an older release would stop at "
+        printf("  note: some readers do not answer, and those of an older release would stop at "
                "that level\n");
 }
 
@@ -432,8 +432,7 @@ static bool look_at(struct client *c, const char *mount, struct buf *out)
             return answered && waitpid(child, &status, 0) == child && status == 0;
         kill(child, SIGKILL); /* it may end later, and nobody waits for that */
         out->len = before;
-        failure =
-            "does not answer: its process is stopped or stuck, or has left it to the next one";
+        failure = "does not answer: its process is stopped or stuck, or the daemon is restarting";
     }
     return false;
 }

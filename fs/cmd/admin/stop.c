@@ -34,7 +34,7 @@ static int end_process(struct client *c, pid_t pid)
     if (!error)
         return 0;
     return client_fail(c, "cannot stop the member at %s: %s", endpoint_name(c),
-                       error == EPERM ? "only root, or the user who has mounted, may"
+                       error == EPERM ? "only root, or the user who has mounted, may do this"
                                       : strerror(error));
 }
 
@@ -47,7 +47,7 @@ static int check_keeper(struct client *c)
     buf_clear(c->why);
     return client_fail(c,
                        "the mount at %s would end: --keep-mount needs a member that was started "
-                       "with the setting linger, and whose keeper runs",
+                       "with the setting linger, and whose process qfs-linger is running",
                        endpoint_name(c));
 }
 
@@ -78,8 +78,7 @@ int client_stop(struct client *c)
     if (status)
         return status;
     if (!endpoint_read(c, "status") && errno == ENOTCONN) {
-        printf("the member at %s has ended already; umount takes its mount away\n",
-               endpoint_name(c));
+        printf("the member at %s has ended already; umount removes its mount\n", endpoint_name(c));
         return 0;
     }
     status = endpoint_status(c, "pid", &pid);

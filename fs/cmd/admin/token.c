@@ -25,7 +25,8 @@ static int check_release(struct client *c, const char *needed)
     (void)members_list(c, &all); /* after an error the list is empty */
     for (const struct listed_member *m = all.list; m && m < all.list + all.n; m++)
         if (members_is_reached(m) && strverscmp(m->release, needed) < 0 && *m->release)
-            return client_fail(c, "member %" PRId64 " runs release %s: this needs %s.0 on all",
+            return client_fail(c,
+                               "member %" PRId64 " runs release %s: this needs %s.0 on all members",
                                m->id, m->release, needed);
     return 0;
 }
@@ -204,8 +205,8 @@ static bool keeps_since(struct token_edit *r, const struct listed_token *token)
         while (top && !path_is_within(path, top))
             top = next_history_path(&had);
         if (!top && !r->c->option[CLIENT_SINCE])
-            client_warn("since \"%s\" is new, the token's history begins now for all paths; "
-                        "--since changes that",
+            client_warn("because the path \"%s\" is new, the token's history begins now for all "
+                        "paths; give --since REV to let it see older revisions",
                         path);
         if (!top)
             return false;
@@ -225,7 +226,10 @@ static int set(struct token_edit *r, const struct listed_token *token)
     if (time && !strcmp(time, "forever"))
         buf_printf(&r->text, "\tuntil never");
     if (!status && !r->text.len)
-        return client_usage(r->c, "give all rights that \"%s\" is to have, or --for", r->name);
+        return client_usage(r->c,
+                            "nothing to update: give all rights that \"%s\" is to have, or a new "
+                            "lifetime with --for",
+                            r->name);
     if (!status)
         status = write_token_command(r, "set");
     if (!status)
@@ -322,11 +326,12 @@ static int print_members(struct token_edit *r)
 
 static int check_name(struct client *c, const char *name)
 {
-    return token_name_ok(name) ? 0
-                               : client_usage(c,
-                                              "bad name \"%s\": allowed are up to %d letters, "
-                                              "digits, \".\", \"-\" and \"_\", and no dot at first",
-                                              name, TOKEN_NAME_MAX);
+    return token_name_ok(name)
+               ? 0
+               : client_usage(c,
+                              "bad name \"%s\": allowed are up to %d letters, digits, \".\", \"-\" "
+                              "and \"_\", and it must not begin with a dot",
+                              name, TOKEN_NAME_MAX);
 }
 
 static int run(struct token_edit *r, int (*verb)(struct token_edit *r))
@@ -390,12 +395,12 @@ int token_check_invite_options(struct client *c)
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (c->option[others[i]])
             return client_usage(
-                c, "--%s is for machines that join, and one with an access token does not",
+                c, "--%s is for machines that join, and cannot be used for an access token",
                 c->option_name[others[i]]);
     if (c->option[CLIENT_MEMBERS])
         return name || c->n_repeated || c->option[CLIENT_FOR]
-                   ? client_usage(
-                         c, "--members takes no other option: it is the same for all access tokens")
+                   ? client_usage(c, "--members takes no other option: its output is the same for "
+                                     "all access tokens")
                    : 0;
     if (!name || c->n_repeated == 0)
         return client_usage(c, name ? "--name needs --only or --write"

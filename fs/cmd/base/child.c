@@ -373,8 +373,8 @@ static int wrap(struct client *c, pid_t pid, int keeper, int signals)
         n = recv(keeper, &outcome, sizeof outcome, 0);
     while (n < 0 && errno == ECONNRESET);
     if (n != sizeof outcome)
-        return client_fail(c, "the process %s, which looks after \"%s\", was killed", KEEPER_NAME,
-                           c->run[0]);
+        return client_fail(c, "the process %s, which supervises the command \"%s\", was killed",
+                           KEEPER_NAME, c->run[0]);
     if (outcome.leaves)
         (void)waitpid(pid, NULL, 0);
     if (WIFEXITED(outcome.status))

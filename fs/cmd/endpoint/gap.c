@@ -87,8 +87,8 @@ static int reveal(struct subscription *s, int64_t *known, int64_t rev, struct ev
         const bool was_closed = is_closed(&before, path);
 
         if (was_closed && *known < oldest)
-            client_warn("the history was compacted while \"%s\" was closed to you, so all names in "
-                        "it count as new, and removals are not reported",
+            client_warn("the history was compacted while you had no permission to read \"%s\", so "
+                        "all names in it count as new, and removals are not reported",
                         path);
         status = add_differences(s, was_closed ? &empty : &before, &after, rev, out);
         *known = rev;

@@ -201,7 +201,7 @@ static int explain(struct client *c, const char *text, int error)
     if (c->reason)
         return client_fail(c, "%s", c->reason);
     if (error == ENOENT)
-        return client_fail(c, "revision \"%s\" lies before the tree was made", text);
+        return client_fail(c, "revision \"%s\" is from before the tree was created", text);
     if (error == ERANGE && !endpoint_status(c, "revision", &rev))
         return client_fail(c, "revision \"%s\" is out of range: the newest one is %" PRId64, text,
                            rev);
@@ -325,7 +325,10 @@ int revision_refuse_links(struct client *c, struct side *tree, const char *path)
         const char *above = client_format(c, "%.*s", (int)(slash - path), path);
 
         if (!side_stat(tree, above, &entry, &st) && S_ISLNK(st.st_mode))
-            return client_fail(c, "\"%s\" is a symbolic link, which only a mount follows", above);
+            return client_fail(c,
+                               "\"%s\" is a symbolic link, which only a mount follows: give the "
+                               "path of its target",
+                               above);
     }
     return 0;
 }

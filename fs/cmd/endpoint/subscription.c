@@ -248,7 +248,7 @@ static int read_stream(struct subscription *s)
         status = reopen_stream(s);
     } else if (n <= 0) {
         s->c->outage = CLIENT_EXIT_UNREACHABLE;
-        status = client_fail(s->c, "cannot follow any more: %s", client_strerror(error));
+        status = client_fail(s->c, "cannot watch for further changes: %s", client_strerror(error));
     }
     if (!status)
         status = endpoint_status(s->c, "revision", &s->head);

@@ -149,8 +149,8 @@ int update_read_source(struct update *u, struct comparison *k, const struct chan
 
     buf_clear(&out->content);
     if (!error && (st->st_mode & S_IFMT) != x->type)
-        return client_fail(u->c, "nothing was changed: the source of \"%s\" has just changed",
-                           x->path);
+        return client_fail(
+            u->c, "nothing was changed: the source of \"%s\" has just changed; try again", x->path);
     if (!error && S_ISREG(st->st_mode) && st->st_size > u->max_value)
         return client_fail(u->c,
                            "nothing was changed: \"%s\" has %" PRId64

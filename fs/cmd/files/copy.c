@@ -275,8 +275,8 @@ static int check_removals(struct copy *p)
                             first, root ? root : "");
     if (p->max_delete >= 0 && removed > (size_t)p->max_delete)
         return client_fail(c,
-                           "nothing was changed: this would remove %zu, such as \"%s\", and "
-                           "--max-delete allows %" PRId64,
+                           "nothing was changed: this would remove %zu of the files, such as "
+                           "\"%s\", and --max-delete allows %" PRId64,
                            removed, first, p->max_delete);
     if (kept > 0 || p->max_delete >= 0 || c->option[CLIENT_DRY_RUN] || c->option[CLIENT_JSON] ||
         !terminal_can_ask())
@@ -313,7 +313,7 @@ static int warn_of_source(struct copy *p)
 static int check_undo(struct copy *p)
 {
     if (changes_differing(&p->k.changes) == 0)
-        return client_fail(p->c, "a later revision has taken it back already");
+        return client_fail(p->c, "a later revision has undone it already");
     return since_check(
         &(struct since){.k = &p->k, .path = p->path, .rev = p->undoes->rev, .counts_touch = true},
         p->txn.seen);
@@ -394,8 +394,8 @@ void copy_report(const struct copy *p)
     if (p->source.met_acl)
         client_warn("the ACLs in \"%s\" are left out: the tree has only modes", p->source.said);
     if (p->source.met_open_mode && p->k.changes.n)
-        client_warn("everybody may write files in \"%s\", but with a token they are published so "
-                    "that only their owner may",
+        client_warn("everybody may write files in \"%s\", but with a token they are published as "
+                    "writable only by their owner",
                     p->source.said);
     if (p->c->option[CLIENT_JSON]) {
         report_json(p, commits);

@@ -391,9 +391,10 @@ static int search(struct history *h, struct last_change *out)
         if (status || found)
             return status ? status : describe(h, &x, out);
     }
-    return client_fail(
-        h->c, "the last %d changes of \"%s\" concern only files with a lease: name a revision",
-        CHANGES_MAX, h->path);
+    return client_fail(h->c,
+                       "the last %d changes of \"%s\" concern only files with a lease: name a "
+                       "revision to go back to",
+                       CHANGES_MAX, h->path);
 }
 
 static int find_until(struct client *c, const char *path, int64_t last, struct last_change *out)
@@ -431,8 +432,8 @@ static int check_not_back_at(struct client *c, const char *path, int64_t earlier
     if (status || is_new)
         return status;
     return client_fail(c,
-                       "the last change of \"%s\" has itself undone one: name revision %" PRId64
-                       " to speed that up, or %" PRId64 " to take it back",
+                       "the last change of \"%s\" was itself a rollback: name revision %" PRId64
+                       " to deliver it to the followers at once, or %" PRId64 " to undo it",
                        c->words[0], earlier, before);
 }
 

@@ -76,7 +76,8 @@ static int check_still_stands(struct copy *p)
         return 0;
     why = client_format(c, "%s", buf_cstr(c->why));
     buf_clear(c->why);
-    return client_fail(c, "revision %" PRId64 " may not have been tried (%s)", p->rev, why);
+    return client_fail(c, "revision %" PRId64 " may not have been tried by the followers (%s)",
+                       p->rev, why);
 }
 
 static int await_followers(struct copy *p, struct rollout *rollout, int64_t timeout_ns)
@@ -228,8 +229,8 @@ static int open_named_revision(struct copy *p)
 static void warn_of_rest(const struct last_change *last)
 {
     if (last->emptied)
-        client_warn("\"%s\" goes back to being empty, as its writer had left it just before; to "
-                    "undo that too, name revision %" PRId64,
+        client_warn("\"%s\" goes back to being empty, because its writer had emptied it before "
+                    "writing it; to undo that too, name revision %" PRId64,
                     last->emptied, last->before_emptied);
     if (last->temporary)
         client_warn("\"%s\" comes back as it was written just before its rename; if it is a "

@@ -277,7 +277,8 @@ static void judge(struct rollout *r, struct follower_report *f, int64_t rev, int
     if (f->silence == SILENCE_EXPIRED)
         f->why = "this token has expired: renew it with quorumfs token update, or revoke it";
     if (f->silence == SILENCE_OVERFLOW)
-        f->why = "this mount has more followers than it keeps reports of: let some use a token";
+        f->why =
+            "this mount has more followers than it can keep track of: let some use an access token";
     f->due_in_s = f->state == FOLLOWER_DUE && f->due_in_s > f->age_s ? f->due_in_s - f->age_s : 0;
     r->due_in_s = f->due_in_s > r->due_in_s ? f->due_in_s : r->due_in_s;
 }

@@ -72,7 +72,8 @@ static int check_none_has_come(const struct since *s, int64_t last)
         status = spare_changes(&k, s->path, NULL, NULL, &leased);
     for (size_t i = 0; !status && i < k.changes.n; i++)
         if (k.changes.list[i].kind == CHANGE_REMOVED && k.changes.list[i].type != S_IFDIR)
-            status = client_fail(k.c, "\"%s\" was made since", k.changes.list[i].path);
+            status =
+                client_fail(k.c, "\"%s\" was created after that revision", k.changes.list[i].path);
     compare_fini(&k);
     side_close(&now);
     return status;

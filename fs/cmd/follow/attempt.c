@@ -54,8 +54,8 @@ static int open_tree(struct follower *f, int64_t rev, struct attempt *a)
                            f->plain.c ? "file or directory" : "directory",
                            *s->path ? s->path : f->c->words[0],
                            !error && S_ISREG(st.st_mode)
-                               ? "; --plain follows a file. If DIR is to be that file, first "
-                                 "remove the empty directory that is there now"
+                               ? "; to follow a single file, give --plain. If DIR is to be that "
+                                 "file, first remove the empty directory that is there now"
                                : "");
     if (!f->opt.file_mode && (!f->c->option[CLIENT_ONCE] || !*f->mirror.good))
         modes_warn_of_parent(f, &a->new, st.st_mode);

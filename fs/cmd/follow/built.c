@@ -95,13 +95,13 @@ void built_record(struct mirror *m, const struct comparison *k)
     const int error = top_links_adopt(m); /* `sed -i` replaces a link by a file */
 
     if (error)
-        client_warn("cannot keep what the reload has edited in \"%s\": %s", m->dir,
+        client_warn("cannot keep the edits that the reload command has made in \"%s\": %s", m->dir,
                     strerror(error));
     if (!had_record && edits_sum(m->fd, m->next) == m->next_sum)
         return;
     if (compare(&left, copy.top, true) || (left.changes.n > 0 && save(m, &left))) {
-        client_warn("the next switch will undo what the reload has changed in \"%s\": %s", m->dir,
-                    buf_cstr(m->c->why));
+        client_warn("the next update will undo what the reload command has changed in \"%s\": %s",
+                    m->dir, buf_cstr(m->c->why));
         buf_clear(m->c->why);
     }
     compare_fini(&left);

@@ -202,7 +202,8 @@ static void note_all_changed(struct follower *f)
 
     if (readlinkat(f->mirror.fd, MIRROR_DATA, copy, sizeof copy - 1) < 0 ||
         walk(&w, f->mirror.fd, copy))
-        client_warn("the reload may not learn of all changed names");
+        client_warn("cannot list the local copy, so QUORUMFS_CHANGES may lack some files for the "
+                    "reload command");
 }
 
 static int check(struct follower *f, const struct comparison *k, int64_t rev)
@@ -314,7 +315,7 @@ static int take(struct follower *f, struct comparison *k, int64_t rev, bool *for
     int status;
 
     if (!f->plain.c && !f->refusal.len)
-        owner_warn_of_readers(k, k->old, "--mode or --dir-mode sets another one");
+        owner_warn_of_readers(k, k->old, "--mode or --dir-mode sets another mode");
     await_end_of_second(take_restored_second(f));
     status = mirror_prepare(m, k, rev);
     if (!status) {
@@ -476,7 +477,7 @@ static int repair(struct follower *f)
     if (top_links_are_whole(&f->mirror))
         return 0;
     if (top_links_set(&f->mirror))
-        return client_fail(f->c, "cannot make the links of the copy");
+        return client_fail(f->c, "cannot create the symbolic links to the local copy");
     note_all_changed(f);
     return use_good(f, true);
 }
@@ -494,7 +495,7 @@ static void obey_hangup(struct follower *f)
     hook_introduce(&f->opt.check);
     hook_introduce(&f->opt.reload);
     if (*f->mirror.good && is_in_place(f) && repair(f))
-        client_warn("local changes are not all undone: %s", buf_cstr(c->why));
+        client_warn("cannot undo all local edits of the followed files: %s", buf_cstr(c->why));
     buf_clear(c->why);
     source_forget_touched(f->source, true);
     buf_clear(&f->refusal);
@@ -546,7 +547,8 @@ static int open_mirror(struct follower *f)
     if (!status && f->plain.needs_reload && *f->mirror.good)
         note_all_changed(f);
     if (!status && interrupted && !go_back(f, NULL)) {
-        client_warn("the last switch was interrupted, and undoing it failed: %s", buf_cstr(c->why));
+        client_warn("the last switch to a new revision was interrupted, and undoing it failed: %s",
+                    buf_cstr(c->why));
         buf_clear(c->why);
     }
     return status;
@@ -650,12 +652,13 @@ static void introduce(struct follower *f)
     }
     if (!f->plain.c && m->shelf.is_beside && !m->shelf.trouble &&
         (f->c->option[CLIENT_STATE] || (!once && f->opt.reload.command)))
-        client_warn("old copies lie in \"%s\", where a reload that searches all of that parent "
-                    "finds them: give --state on the same file system, or use --plain",
-                    m->shelf.path);
+        client_warn(
+            "old copies lie in \"%s\", where a service that reads the whole parent directory would "
+            "find them: give --state on the same file system, or use --plain",
+            m->shelf.path);
     if (m->shelf.trouble && (!once || f->opt.check.command || f->opt.reload.command))
         client_warn("unchecked and old copies have to lie inside \"%s\" (%s): a service that reads "
-                    "all below it needs the path \"%s/" MIRROR_DATA "/\"",
+                    "everything below that directory needs the path \"%s/" MIRROR_DATA "/\"",
                     m->dir, m->shelf.trouble, m->dir);
 }
 

@@ -59,7 +59,9 @@ static void start_relay(struct client *c, int pipe)
 
     if (pid != 0) {
         if (pid < 0 || waitpid(pid, NULL, 0) < 0)
-            client_warn("what the command has started may lose its output: %s", strerror(errno));
+            client_warn(
+                "the output of background processes of the check or reload command may be lost: %s",
+                strerror(errno));
         return;
     }
     null = open("/dev/null", O_WRONLY);

@@ -136,7 +136,10 @@ int mirror_open(struct client *c, const char *dir, struct mirror *m, bool *inter
     if (m->fd < 0)
         return cannot(m, "make or open", error ? error : errno);
     if (flock(m->fd, LOCK_EX | LOCK_NB))
-        return errno == EAGAIN ? client_fail(c, "another quorumfs follow keeps \"%s\"", c->words[1])
+        return errno == EAGAIN ? client_fail(c,
+                                             "another quorumfs follow keeps \"%s\" up to date "
+                                             "already: stop it, or choose another directory",
+                                             c->words[1])
                                : cannot(m, "lock", errno);
     read_link(m->fd, MIRROR_DATA, in_use);
     if (!is_copy(in_use) && (error = walk_entries(m->fd, ".", refuse_foreign, m)))
@@ -151,7 +154,8 @@ int mirror_open(struct client *c, const char *dir, struct mirror *m, bool *inter
     mirror_sweep(m);
     /* A crash may have left links that lead nowhere. A switch reports what is in the way. */
     if (*m->good && top_links_set(m)) {
-        client_warn("%s", c->why->len ? buf_cstr(c->why) : "cannot make the links of the copy");
+        client_warn("%s", c->why->len ? buf_cstr(c->why)
+                                      : "cannot create the symbolic links to the local copy");
         buf_clear(c->why);
     }
     return 0;
@@ -244,8 +248,10 @@ static int look_at_names(struct mirror *m, const struct comparison *k)
 
         m->links_differ = m->links_differ || (x->kind != CHANGE_CHANGED && !strchr(below, '/'));
         if (!strncmp(below, "..", 2) && x->kind != CHANGE_REMOVED)
-            return client_fail(
-                m->c, "the name \"%s\" begins with two dots, as only follow's own may", x->path);
+            return client_fail(m->c,
+                               "the name \"%s\" begins with two dots, which follow reserves for "
+                               "its own files: rename it",
+                               x->path);
     }
     return 0;
 }

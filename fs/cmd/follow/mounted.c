@@ -198,7 +198,12 @@ static int catch_up(struct mounted *m, struct source_news *news)
         news->has_moved = true;
         news->hurried = news->hurried == last_link ? last_link : 0;
     }
-    return status ? status : client_fail(s->c, "the links in \"%s\" do not rest", s->c->words[0]);
+    return status
+               ? status
+               : client_fail(
+                     s->c,
+                     "the symbolic links in \"%s\" keep changing, so the path cannot be resolved",
+                     s->c->words[0]);
 }
 
 /* ---- The functions of a source ---- */
@@ -335,7 +340,7 @@ static void report(struct source *s, const struct follower_report *r)
 
     if (error && error != m->report_error)
         client_warn("quorumfs rollout will not know of this follower: %s",
-                    error == ENOSPC   ? "this machine has too many"
+                    error == ENOSPC   ? "this machine has too many followers"
                     : error == ENOENT ? "the mount is gone, or is of an older release"
                                       : client_strerror(error));
     m->report_error = error;

@@ -132,11 +132,12 @@ static int take_all(struct client *c, struct follow_options *out)
         client_mode(c, &out->file_mode) || client_time(c, CLIENT_TIMEOUT, &timeout_ns))
         return OPTS_EXIT_USAGE;
     if (timeout_ns == 0)
-        return client_usage(c, "bad value \"%s\" for --timeout: no command is that quick",
+        return client_usage(c,
+                            "bad value \"%s\" for --timeout: it is too short for a command to run",
                             c->option[CLIENT_TIMEOUT]);
     if (endpoint_takes_token(c, c->words[0]) && c->option[CLIENT_ONCE] && out->delay_ns)
         return client_usage(c, "with a token, --delay counts from when the follower first saw a "
-                               "change, so --once cannot have it");
+                               "change, so it cannot be combined with --once");
     out->fixed_sum = sum_of_fixed(c);
     out->check = (struct hook){"check", c->option[CLIENT_CHECK], timeout_ns};
     out->reload = (struct hook){"reload", c->option[CLIENT_RELOAD], timeout_ns};
@@ -178,7 +179,7 @@ static int take_again(struct client *c, const struct follow_options *old,
     struct stat st;
 
     if (stat(file, &st) || !S_ISREG(st.st_mode) || access(file, R_OK))
-        return client_fail(c, "\"%s\" is no file that this user can read", file);
+        return client_fail(c, "\"%s\" is not a file that this user can read", file);
     for (char *rest = client_format(c, "%s", old->variables); rest && *rest;)
         (void)unsetenv(strsep(&rest, " "));
     if (take_all(c, out))

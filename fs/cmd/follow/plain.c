@@ -49,7 +49,8 @@ int plain_begin(struct client *c, const struct follow_options *opt, struct plain
     p->from = source_name(c);
     p->state = state_dir_path(c, p->dir, p->from);
     if (!p->state)
-        return client_usage(c, "this user has no home for the follower's state: give --state DIR");
+        return client_usage(
+            c, "this user has no home directory for the follower's state: give --state DIR");
     p->copies = client_format(c, "%s/" STATE_DIR_COPY, p->state);
     return 0;
 }
@@ -62,18 +63,21 @@ static int open_state(struct plain *p, int cause, struct mirror *m, bool *interr
     int error;
 
     if (path_make_dir(p->state, 0700) || lstat(p->state, &st))
-        return client_fail(c, "cannot make \"%s\": %s; --state names another place", p->state,
+        return client_fail(c, "cannot make \"%s\": %s; choose another place with --state", p->state,
                            strerror(errno == ENOENT && cause ? cause : errno));
     if (!S_ISDIR(st.st_mode) || st.st_uid != geteuid())
-        return client_fail(c, "\"%s\" is no directory of this user; --state names another place",
-                           p->state);
+        return client_fail(
+            c, "\"%s\" is not a directory that this user owns; choose another place with --state",
+            p->state);
     if (mirror_open(c, p->copies, m, interrupted))
         return OPTS_EXIT_FAILED;
     dir_watch_stop(&p->watch);
     manifest_fini(&p->manifest);
     error = manifest_load(c, p->state, &p->manifest);
     if (error && error != ENOENT)
-        return client_fail(c, "cannot read \"%s/manifest\": %s; removing it deletes no files",
+        return client_fail(c,
+                           "cannot read \"%s/manifest\": %s; you can remove that file, which "
+                           "deletes none of the copied files",
                            p->state, strerror(error));
     p->needs_reload = p->manifest.is_dirty;
     plain_load_options(p, m);
@@ -114,8 +118,8 @@ int plain_find_root(struct plain *p, bool is_file, const char **name)
         return client_fail(c, "\"%s\" was filled without --plain: remove it first", root);
     if (p->manifest.entries && strcmp(p->manifest.root, root) != 0)
         return client_fail(c,
-                           "the files went to \"%s\" so far, and would now go to \"%s\": if that "
-                           "is right, remove \"%s\"",
+                           "this follower has written to \"%s\" so far, and would now write to "
+                           "\"%s\": if that is right, remove \"%s\"",
                            p->manifest.root, root, p->state);
     if (is_file && manifest_find(&p->manifest, "")) /* the tree has no mode for that directory */
         manifest_remove(&p->manifest, manifest_find(&p->manifest, ""));
@@ -313,8 +317,9 @@ static int remove_name(struct install *in, const struct manifest_entry *x)
     if (!error && x->saved && !x->is_directory &&
         (!faccessat(AT_FDCWD, plain_saved_path(in, x->saved, x->path), F_OK, AT_SYMLINK_NOFOLLOW) ||
          errno != ENOENT)) {
-        client_warn("\"%s/%s\" gets back what it had before it was followed", in->p->manifest.root,
-                    x->path);
+        client_warn(
+            "\"%s/%s\" gets back its original local content, which the follower had replaced",
+            in->p->manifest.root, x->path);
         return restore_original(in, x, &e);
     }
     if (!error && *x->path && unlinkat(e.dir, e.name, x->is_directory ? AT_REMOVEDIR : 0))

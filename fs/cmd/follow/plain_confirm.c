@@ -51,7 +51,8 @@ static void start_watch(struct install *in, const struct mirror *m)
     if (!error)
         error = walk(&(struct walk){.enter = watch_directory, .data = &watching}, m->fd, m->good);
     if (error && error != p->watch_error)
-        client_warn("each change has to look at all files, because inotify cannot watch \"%s\": %s",
+        client_warn("the follower has to scan all files at each change, because inotify cannot "
+                    "watch \"%s\": %s",
                     p->manifest.root,
                     error == ENOSPC    ? "fs.inotify.max_user_watches is too low"
                     : error == EREMOTE ? "its file system is not known to be local"

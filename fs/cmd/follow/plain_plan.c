@@ -246,12 +246,12 @@ static void warn_of_directory(const struct level *level)
     if (has_given_mode(level->in))
         return;
     if (level->denied)
-        client_warn("\"%s\" is more open than its directory in the tree, so the files in it get "
-                    "narrower modes; --mode overrides that",
+        client_warn("\"%s\" allows more access than its directory in the tree, so the files in it "
+                    "get narrower modes; --mode overrides that",
                     full_path(level->in, level->dir));
     if (level->admits_other_group)
-        client_warn("\"%s\" lets in another group than a copy of its directory in the tree would; "
-                    "--mode or --owner says who may read the files in it",
+        client_warn("\"%s\" gives access to a different group than a copy of its directory in the "
+                    "tree would; use --mode or --owner to say who may read the files in it",
                     full_path(level->in, level->dir));
 }
 
@@ -350,10 +350,10 @@ int plain_plan_changes(struct install *in, const struct comparison *k)
 static const char *advice_for(const struct install *in, const struct step *s)
 {
     if (S_ISDIR(s->wanted.st_mode))
-        return "--dir-mode (DIR_MODE) sets another one";
+        return "--dir-mode (DIR_MODE) sets another mode";
     if (in->p->opt->preserves)
         return "--preserve keeps only permissions that were set on this machine";
-    return "--mode (FILE_MODE) sets another one, and --preserve (PRESERVE=yes) keeps a local one";
+    return "--mode (FILE_MODE) sets another mode, and --preserve (PRESERVE=yes) keeps a local one";
 }
 
 void plain_warn_of_readers(struct install *in)

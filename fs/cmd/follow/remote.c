@@ -84,7 +84,7 @@ static void save_members(struct remote *r)
                     O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd >= 0 && (write(fd, text.data, text.len) != (ssize_t)text.len || fsync(fd) ||
                     renameat(shelf, MIRROR_MEMBERS ".new", shelf, MIRROR_MEMBERS)))
-        client_warn("cannot note the members in \"%s\": %s", r->mirror->shelf.path,
+        client_warn("cannot save the list of members in \"%s\": %s", r->mirror->shelf.path,
                     strerror(errno));
     if (fd >= 0)
         close(fd);

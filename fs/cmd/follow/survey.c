@@ -87,9 +87,10 @@ void survey_warn_of_links(struct comparison *k)
             !leaves(side_below(k->old, x->path), buf_cstr(&k->new_bytes)))
             continue;
         if (n++ == 0)
-            client_warn("the link \"%s\" leads out of the copy, to \"%s\": that is not copied",
-                        x->path, buf_cstr(&k->new_bytes));
+            client_warn(
+                "the link \"%s\" leads out of the copy, to \"%s\": its target is not copied",
+                x->path, buf_cstr(&k->new_bytes));
     }
     if (n > 1)
-        client_warn("so do %zu more links", n - 1);
+        client_warn("%zu more symbolic links lead out of the copy", n - 1);
 }

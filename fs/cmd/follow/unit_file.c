@@ -230,7 +230,7 @@ static const char *fault_of(struct file *f, const struct assignment *a, bool *ma
         (!strcmp(a->name, "OWNER") || !strcmp(a->name, "MODE") || !strcmp(a->name, "STATE")))
         return "write FILE_OWNER, FILE_MODE or STATE_DIR";
     if (!strcmp(a->name, "Environment"))
-        return "this is no unit, so write NAME=VALUE alone";
+        return "this file is not a systemd unit, so write NAME=VALUE alone";
     return meant ? client_format(f->c, "%s is not known: write %s", a->name, meant->name) : NULL;
 }
 
@@ -278,7 +278,8 @@ static int load(struct file *f)
     int status = 0;
 
     if (is_passed)
-        client_warn("\"%s\" may not be read, so slips in it go unnoticed", f->path);
+        client_warn("\"%s\" may not be read by this user, so it is not checked for typing errors",
+                    f->path);
     else if (opts_read_text(f->path, &text, f->c->why))
         status = OPTS_EXIT_USAGE;
     else
@@ -310,7 +311,9 @@ int unit_file_take(struct client *c, const char **names)
             continue;
         if (k->since > (is_set("PLAIN") ? SINCE_0_6 : SINCE_0_5) && is_set(k->name) &&
             is_mentioned(k->name)) {
-            client_warn("%s is only passed on, since CHECK or RELOAD uses it", k->name);
+            client_warn(
+                "%s sets no option and is only passed on, since CHECK or RELOAD uses that variable",
+                k->name);
             continue;
         }
         c->option[k->option] = value_of(c, k->name);

@@ -182,7 +182,7 @@ static int read_file(struct client *c, int fd, const char *name, bool with_keys,
     int err;
 
     if (fstat(fd, &st) || !S_ISREG(st.st_mode) || !st.st_size)
-        return client_fail(c, "%s is no file of etcdctl snapshot save", name);
+        return client_fail(c, "%s is not a file from etcdctl snapshot save", name);
     bytes = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
     if (bytes == MAP_FAILED)
         return client_fail(c, "cannot read %s: %s", name, strerror(errno));
@@ -203,10 +203,10 @@ static int read_file(struct client *c, int fd, const char *name, bool with_keys,
                            "delete it in etcd",
                            name, buf_cstr(&image->cut_name));
     if (err == QE_CORRUPT)
-        return client_fail(c, "%s is damaged, or cut off", name);
+        return client_fail(c, "%s is damaged, or truncated", name);
     if (err == QE_CRYPTO)
         return client_fail(c, "cannot check %s: %s", name, qfs_strerror(err));
-    return err ? client_fail(c, "%s is no snapshot of etcd 3", name) : 0;
+    return err ? client_fail(c, "%s is not a snapshot of etcd 3", name) : 0;
 }
 
 int image_open(struct client *c, const char *path, struct image *out)

@@ -164,7 +164,7 @@ static int prepare(struct move *m)
     return client_fail(m->c,
                        m->prepared
                            ? "%s is a quorumfs, and --to-etcd needs an etcd: NEW comes second"
-                           : "%s is no quorumfs, or one of an older release: NEW comes "
+                           : "%s is not a quorumfs cluster, or runs an older release: NEW comes "
                              "second; a move into an etcd needs --to-etcd",
                        m->new.urls[m->new.at].text);
 }

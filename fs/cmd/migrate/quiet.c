@@ -75,8 +75,8 @@ int quiet_check(struct move *m, struct remote *side, int64_t seen)
     }
     if (!status && seen < newest)
         status = client_fail(m->c,
-                             "%s has changed after the comparison, and does not tell how; repeat "
-                             "the move with --replace",
+                             "%s has changed after the comparison, and does not report what has "
+                             "changed; repeat the move with --replace",
                              side->side);
     remote_free(response);
     remote_hang_up(&watch);

@@ -259,8 +259,8 @@ int remote_fail(struct remote *r, const char *doing)
     const char *hint = "";
 
     if (r->has_old_password && (needs_login(r) || remote_said(r, "authentication failed")))
-        hint = "; root there has the old side's password now: repeat the move with that, and with "
-               "--replace";
+        hint = "; the user root there now has the password from OLD: repeat the move with that "
+               "password, and with --replace";
     else if (needs_login(r) || r->outcome.code == RPC_PERMISSION_DENIED ||
              remote_said(r, "authentication failed"))
         hint = client_format(r->c, "; the move needs root there: see %s", r->user_option);

@@ -170,7 +170,8 @@ static int keep(struct child *child, void *data)
     a->done = eventfd(0, EFD_CLOEXEC);
     error = a->done < 0 ? errno : pthread_create(&watcher, NULL, watch_file, a);
     if (error)
-        client_warn("\"%s\" will not be put back if it is lost: %s", a->path, strerror(error));
+        client_warn("\"%s\" will not be announced again if it is removed: %s", a->path,
+                    strerror(error));
     while (!child_wait(child, 60 * SECOND))
         ;
     if (!error) {

@@ -92,7 +92,7 @@ static int keep(struct child *child, void *data)
     }
     a->put.ttl_ms = 0;
     if (put(a))
-        client_warn("\"%s\" stays until its time is over: %s", a->put.path,
+        client_warn("\"%s\" cannot be removed, and stays until its TTL runs out: %s", a->put.path,
                     buf_cstr(a->conn.c->why));
     buf_clear(a->conn.c->why);
     token_conn_close(&a->conn);

@@ -80,8 +80,9 @@ static int reader_health(const struct facts *f, struct buf *out)
     if (own->depth && f->status.leader && own->lag <= BEHIND_ENTRIES)
         return 0;
     return buf_printf(out, "%s\n",
-                      f->opt->reads_local ? "reads may show an old state"
-                                          : "reads-behind cannot be kept, so reads wait or fail");
+                      f->opt->reads_local
+                          ? "reads may show an old state"
+                          : "the lag exceeds the setting reads-behind, so reads wait or fail");
 }
 
 /* A size as it is written in settings, like 196M. */

@@ -59,6 +59,8 @@ void carried_unsave(const char *dir, struct buf *was)
     struct buf why = {0};
 
     if (put(dir, buf_cstr(was), &why))
-        log_warn("init", "the settings of the new join token stay: %s", buf_cstr(&why));
+        log_warn("init",
+                 "cannot put the earlier settings back, so those of the new join token stay: %s",
+                 buf_cstr(&why));
     buf_fini(&why);
 }

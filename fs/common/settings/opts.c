@@ -626,7 +626,7 @@ void opts_unsave(const struct fs_options *o, int64_t was)
     if (text.len && stat(buf_cstr(&path), &st) == 0 &&
         st.st_size <= (was < 0 ? 0 : was + 1) + (int64_t)text.len) {
         if (was < 0 ? unlink(buf_cstr(&path)) : truncate(buf_cstr(&path), was))
-            log_warn("init", "cannot take the settings of this init out of \"%s\" again: %s", buf_cstr(&path), strerror(errno));
+            log_warn("init", "init has failed, and cannot remove the settings that it added to \"%s\": %s; remove them by hand", buf_cstr(&path), strerror(errno));
     }
     buf_fini(&text);
     buf_fini(&path);

@@ -31,7 +31,7 @@ static const char *hint_for(const char *name, const char *value)
 
     if (*value == '"' || *value == '\'')
         return "; leave out the quotes";
-    return address && *value != '[' && strchr(value, ':') != strrchr(value, ':') ? "; an IPv6 address stands in brackets, as [::1]" : "";
+    return address && *value != '[' && strchr(value, ':') != strrchr(value, ':') ? "; an IPv6 address must be in brackets, as [::1]" : "";
 }
 
 static int refuse(struct buf *why, const char *where, const char *name, const char *value, const char *allowed)
@@ -190,7 +190,7 @@ int opts__conf_read(const char *path, struct buf *text, struct buf *why)
         buf_printf(why, "\"%s\" is written in UTF-16: save it as UTF-8", path);
         err = QE_INVAL;
     } else if (n > CONF_SIZE_MAX || memchr(text->data, 0, n)) {
-        buf_printf(why, "\"%s\" is no file of settings: only short lines of name = value are allowed", path);
+        buf_printf(why, "\"%s\" is not a settings file: only short lines of name = value are allowed", path);
         err = QE_INVAL;
     }
     fclose(f);
@@ -364,7 +364,7 @@ static int load_env(struct fs_options *o, struct buf *why)
         err = apply(o, name, eq + 1, where, why);
     }
     if (!err && unknown.len)
-        log_warn("settings", "the environment has names of no setting, which are ignored: %s", buf_cstr(&unknown));
+        log_warn("settings", "these environment variables name no setting, and are ignored: %s", buf_cstr(&unknown));
     buf_fini(&unknown);
     return err;
 }

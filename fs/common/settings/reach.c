@@ -137,7 +137,7 @@ bool reach_widen(const struct fs_options *o, const char *listen, const char *wid
         end = fd < 0 ? -1 : lseek(fd, 0, SEEK_END);
         written = end >= 0 && write(fd, text.data, text.len) == (ssize_t)text.len && fsync(fd) == 0;
         if (end >= 0 && !written && ftruncate(fd, end)) /* half a line would stop the next mount */
-            log_warn("mount", "cannot take a part of a line out of \"%s\" again: %s", buf_cstr(&path), strerror(errno));
+            log_warn("mount", "cannot remove an incomplete last line from \"%s\": %s; remove it by hand before the next start", buf_cstr(&path), strerror(errno));
         if (fd >= 0)
             close(fd);
     }

@@ -189,7 +189,8 @@ static void move_leader(struct rpc_call *call, const ProtobufCMessage *request)
         rpc_finish(call, RPC_FAILED_PRECONDITION,
                    "quorumfs: this machine is a reader: do this on a member");
     else if (server->read_only)
-        rpc_finish(call, RPC_FAILED_PRECONDITION, "quorumfs: this member has the option ro");
+        rpc_finish(call, RPC_FAILED_PRECONDITION,
+                   "quorumfs: this member is read-only, because it has the option ro");
     else if (!id || id > STORE_MEMBER_ID_MAX)
         leader_moved(call, request, QE_NOENT);
     else if ((req = task_ask(call, request, leader_moved)))

@@ -44,7 +44,7 @@ static const struct {
     {QE_ROFS, {RPC_FAILED_PRECONDITION, OWN "this reader is read-only: write to a member"}},
     {QE_LOOP,
      {RPC_FAILED_PRECONDITION,
-      OWN "the path of this key is taken by a symbolic link, or by a file that is no key"}},
+      OWN "the path of this key is taken by a symbolic link, or by a file that is not a key"}},
     {KEYS_ANSWER_TOO_LARGE,
      {RPC_FAILED_PRECONDITION,
       OWN "the answer is larger than 1 GiB: ask for fewer keys at a time"}},
@@ -74,17 +74,17 @@ static const struct {
      {RPC_INVALID_ARGUMENT, OWN "the name of a user or role has at most 128 bytes"}},
     {AUTH_BAD_PASSWORD,
      {RPC_INVALID_ARGUMENT,
-      OWN "a password has at most 72 bytes, and a hashed one is of crypt(3), in base64"}},
+      OWN "a password has at most 72 bytes, and a hashed one must be a crypt(3) hash in base64"}},
     {AUTH_HAS_UID,
      {RPC_FAILED_PRECONDITION, OWN "this user has a UID in .etcd-users, so it can have no roles"}},
     {AUTH_NO_MOVE,
-     {RPC_FAILED_PRECONDITION, OWN "a move needs level 6 of the cluster: upgrade all members, "
-                                   "then run quorumfs config set level 6"}},
+     {RPC_FAILED_PRECONDITION, OWN "quorumfs migrate needs level 6 of the cluster: upgrade all "
+                                   "members, then run quorumfs config set level 6"}},
     {AUTH_FILE_FULL,
      {RPC_FAILED_PRECONDITION, OWN ".etcd-users or .etcd-roles would be larger than 1M"}},
     {AUTH_FILE_UNFIT,
      {RPC_FAILED_PRECONDITION, OWN "others could read or replace .etcd-users or .etcd-roles, or "
-                                   "one of them is no text: fix that on a mount"}},
+                                   "one of them is not text: fix that on a mount"}},
 };
 
 static struct rpc_error why_off(struct api_server *server)

@@ -13,7 +13,7 @@ int lines_open(struct lines *lines, const uint8_t *text, size_t len, struct buf 
 
     *lines = (struct lines){.len = len, .place.at = has_mark ? 3 : 0};
     if (len && memchr(text, 0, len)) {
-        buf_printf(faults, "it is no text in UTF-8");
+        buf_printf(faults, "it is not UTF-8 text");
         return QE_INVAL;
     }
     lines->copy = strndup(len ? (const char *)text : "", len);
@@ -50,7 +50,7 @@ char *lines_next(struct lines *lines)
 void lines_refuse(const struct lines *lines, const char *fault, struct buf *faults)
 {
     if (!faults->len)
-        buf_printf(faults, "line %u does not count: %s", lines->number, fault);
+        buf_printf(faults, "line %u is ignored: %s", lines->number, fault);
 }
 
 int lines_escape(struct store_bytes word, struct buf *out)

@@ -33,7 +33,7 @@ static const char *parse_line(char *line, struct grant *out)
         words[i] = strtok_r(i ? NULL : line, " \t", &rest);
     out->role = words[0];
     if (!lines_unescape_name(words[0]))
-        return "a name has 1 to 128 bytes, and each % has two hex digits";
+        return "a name must have 1 to 128 bytes, and each % must be followed by two hex digits";
     if (!words[1])
         return NULL;
     for (unsigned may = ROLE_READ; may <= (ROLE_READ | ROLE_WRITE); may++)
@@ -42,8 +42,8 @@ static const char *parse_line(char *line, struct grant *out)
     if (!out->may || !words[2] || words[4])
         return "it is not ROLE read|write|readwrite KEY [END]";
     if (!take_key(words[2], &out->range.key) || !take_key(words[3], &out->range.end))
-        return "a % in it has no two hex digits";
-    return roles_take_range(&out->range) ? NULL : "its END is not behind its KEY";
+        return "a % in it is not followed by two hex digits";
+    return roles_take_range(&out->range) ? NULL : "its END does not sort after its KEY";
 }
 
 static int by_role(const void *one, const void *other)

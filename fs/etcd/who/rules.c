@@ -15,7 +15,7 @@ static bool is_trusted(uint32_t uid)
 static const char *why_unfit(const struct store_attr *file, const struct store_attr *root)
 {
     if (file->ino && !S_ISREG(file->mode))
-        return "it is no regular file";
+        return "it is not a regular file";
     if (!is_trusted(file->uid))
         return "it belongs neither to root nor to this member's user";
     if (file->mode & 066)
@@ -77,9 +77,9 @@ static int read_file(struct api_server *server, struct rules *rules, enum rules_
     if (!file->unfit && !err)
         err = parse(rules, name, &faults);
     if (err == QE_INVAL)
-        file->unfit = "it is no text in UTF-8";
+        file->unfit = "it is not UTF-8 text";
     if (file->unfit)
-        api_complain(server, "%s does not count: %s", rules_names[name], file->unfit);
+        api_complain(server, "%s is ignored: %s", rules_names[name], file->unfit);
     else if (faults.len)
         api_complain(server, "%s: %s", rules_names[name], buf_cstr(&faults));
     buf_fini(&faults);

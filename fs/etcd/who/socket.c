@@ -138,7 +138,7 @@ static bool lets_in(const struct api_server *server, uint32_t uid, struct caller
 {
     if (uid == server->who->unmapped_uid) {
         out->lacks = "its user is not mapped into the user namespace of this member, or cannot be "
-                     "told from such users; it needs a name, or this member needs etcd-user";
+                     "told from such users; it has to log in, or this member needs etcd-user";
         return false;
     }
     out->forbidden = !server->opt->allow_other && uid != 0 && uid != server->who->own_uid;
@@ -198,7 +198,8 @@ void who_connects(struct api_server *server, int fd, struct caller *out)
         out->lacks = "it needs a password or a certificate with a name in .etcd-users, or this "
                      "member needs the setting etcd-user";
     else if (!owner_of_peer(server->who, fd, peer, &uid))
-        out->lacks = "the kernel does not tell who owns its socket; etcd-user would say who it is";
+        out->lacks =
+            "the kernel does not tell who owns its socket; set etcd-user to choose its user";
     else if (lets_in(server, uid, out))
         out->by_socket = identity_of_account(server, uid);
 }

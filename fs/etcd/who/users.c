@@ -39,9 +39,9 @@ bool users_is_hash(const char *hash)
 static const char *parse_ids(const char *uid, char *groups, struct user *out)
 {
     if (!*out->name || strlen(out->name) > USERS_NAME_MAX)
-        return "a name has 1 to 128 bytes";
+        return "a name must have 1 to 128 bytes";
     if (!parse_id(uid, &out->uid))
-        return "its UID is no number";
+        return "its UID is not a number";
     for (char *group; (group = strsep(&groups, ","));)
         if (out->n_groups == USERS_GROUPS_MAX ||
             !parse_id(lines_trim(group), &out->groups[out->n_groups++]))
@@ -53,7 +53,8 @@ static const char *parse_ids(const char *uid, char *groups, struct user *out)
  * empty string behind them. */
 static const char *parse_roles(char *name, char *roles, struct user *out)
 {
-    static const char fault[] = "a name has 1 to 128 bytes, and each % has two hex digits";
+    static const char fault[] =
+        "a name must have 1 to 128 bytes, and each % must be followed by two hex digits";
     char *to = roles - 1;
 
     out->by_roles = true;
@@ -114,7 +115,8 @@ static void sort(struct users *users, struct buf *faults)
     for (; users->n && all[users->n - 1].is_ambiguous; users->n--)
         users->n_ambiguous++;
     if (users->n_ambiguous && !faults->len)
-        buf_printf(faults, "\"%s\" has several lines, and none of them counts", all[users->n].name);
+        buf_printf(faults, "\"%s\" has several lines, so all of them are ignored",
+                   all[users->n].name);
 }
 
 int users_parse(const uint8_t *text, size_t len, struct users *out, struct buf *faults)

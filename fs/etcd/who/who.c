@@ -122,7 +122,7 @@ static int by_certificate(struct api_server *server, const struct caller *caller
     struct user *user = users_find(&server->who->rules.users, caller->common_name);
 
     if (!user) {
-        api_complain(server, "refused %s: .etcd-users has no line that counts for \"%.200s\"",
+        api_complain(server, "refused %s: .etcd-users has no valid line for \"%.200s\"",
                      caller->from, caller->common_name);
         return QE_ACCES;
     }
@@ -133,7 +133,7 @@ static int by_certificate(struct api_server *server, const struct caller *caller
 static int by_socket(struct api_server *server, const struct caller *caller, struct identity **out)
 {
     if (server->who->rules.enabled) {
-        api_complain(server, "refused %s: authentication is enabled, and it has given no name",
+        api_complain(server, "refused %s: authentication is enabled, and it has given no user name",
                      caller->from);
         return AUTH_NO_NAME;
     }

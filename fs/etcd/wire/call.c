@@ -358,7 +358,8 @@ static bool next_message(struct rpc_call *call, ProtobufCMessage **out)
     if (err)
         arena_clear(&call->arena);
     if (err && err != QE_AGAIN)
-        refuse_message(call, err, why.len ? buf_cstr(&why) : "it is no protobuf of that type");
+        refuse_message(call, err,
+                       why.len ? buf_cstr(&why) : "it is not a protobuf message of that type");
     buf_fini(&why);
     return !err;
 }

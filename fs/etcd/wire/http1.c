@@ -264,7 +264,7 @@ static void put_fault(struct wire_conn *conn, struct buf *out)
     const struct http1 *h1 = conn->state;
     char text[192];
 
-    snprintf(text, sizeof text, "quorumfs: the request is no HTTP: %s\n", h1->fault);
+    snprintf(text, sizeof text, "quorumfs: the request is not valid HTTP: %s\n", h1->fault);
     if (!h1->call || !h1->call->responded)
         buf_printf(out,
                    "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: %zu\r\n"

@@ -148,7 +148,8 @@ static void sweep_call(struct rpc_call *call, int64_t stalled_before_ns, bool le
 
     if ((call->out.len || call->ended) && call->out_since_ns < stalled_before_ns &&
         !may_pause(call)) {
-        api_complain(call->wire->server, "dropped a call of %s: it does not take its answer",
+        api_complain(call->wire->server,
+                     "dropped a call of %s: the client does not read its answer",
                      call->conn->caller.from);
         call->wire->stats.refused_total++;
         call->conn->protocol->reset(call);

@@ -123,7 +123,7 @@ int listeners_resolve(struct api_wire *wire, struct buf *why)
         err = resolve_list(wire, opt->metrics, true, why);
     if (err || !*opt->etcd_crl || (wire->tls && *opt->etcd_ca))
         return err;
-    buf_printf(why, "etcd-crl would refuse nobody: it needs etcd-ca, and an https URL in etcd");
+    buf_printf(why, "etcd-crl would have no effect: it needs etcd-ca, and an https URL in etcd");
     return QE_INVAL;
 }
 

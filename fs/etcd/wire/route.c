@@ -238,13 +238,13 @@ static void refuse_unknown(struct rpc_call *call, const struct request_head *hea
         const char *word, *way;
     } ways[] = {
         {"member", "members are added, changed and removed with quorumfs member"},
-        {"downgrade", ".quorum/config/level says which releases can be members"},
+        {"downgrade", ".quorum/config/level decides which releases can be members"},
         {"/v2", "only version 3 of etcd's API is served"},
     };
     const bool api = head->grpc || json_path(head->path);
     const char *way = api && head->verb != VERB_POST
                           ? "calls are made with POST"
-                          : "the manual lists the calls of etcd that are";
+                          : "man quorumfs-etcd-api lists the calls that are served";
     char text[384];
 
     for (size_t i = 0; i < sizeof ways / sizeof *ways; i++)

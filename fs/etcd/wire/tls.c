@@ -155,7 +155,7 @@ static void looked(struct api_job *job)
     } else if (server->why.len && server->n_looks > 1) {
         snprintf(own->warning, sizeof own->warning, "%s", buf_cstr(&server->why));
         if (server->n_looks == 2)
-            log_warn("etcd", "keeps the old certificates: %s", buf_cstr(&server->why));
+            log_warn("etcd", "etcd's API keeps the old certificates: %s", buf_cstr(&server->why));
     }
     server->renewed = NULL;
     buf_fini(&server->why);

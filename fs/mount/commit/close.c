@@ -132,8 +132,8 @@ static void tell_unseen(struct fs *fs, enum close_unseen why)
     if (fs->unseen[why])
         return;
     fs->unseen[why] = true;
-    log_warn("close", "a program that writes %s: its closes do not wait for the commit, and what it wrote when it is killed is published; "
-             "give the container %s", why == CLOSE_FOREIGN ? "is in another pid namespace" : "may not be looked into",
+    log_warn("close", "a program that writes %s: its closes do not wait for the commit, and its incomplete writes are published "
+                      "if it is killed; give the container %s", why == CLOSE_FOREIGN ? "is in another pid namespace" : "may not be inspected",
              why == CLOSE_FOREIGN ? "pid: host (--pid=host)" : "the capability SYS_PTRACE");
 }
 
@@ -200,7 +200,7 @@ static void close_seen(struct fs *fs, struct look seen, void *data)
     if (seen.forbidden)
         tell_unseen(fs, CLOSE_FORBIDDEN);
     if (due && killed) {
-        dropped_note(h, "a signal has ended it");
+        dropped_note(h, "a signal has killed the writer");
         commit_abandon(h);
         due = false;
     }

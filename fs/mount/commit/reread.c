@@ -40,8 +40,8 @@ void reread_note(struct handle *h, pid_t tid)
     if (is_first_time(h->fs->inodes, &path)) {
         proc_comm(tid, comm);
         log_warn("commit",
-                 "pid %d (%s) reads the old content of \"%s\": its script is still writing the "
-                 "file, and has to close or fsync it first",
+                 "pid %d (%s) reads the old content of \"%s\": that process or its ancestor is "
+                 "still writing the file, and has to close or fsync it first",
                  (int)proc_tgid(tid), comm, buf_cstr(&path));
     }
     buf_fini(&path);

@@ -12,11 +12,13 @@ int control__command_followers(const struct service *sv, const char *child, cons
 
     (void)sv, (void)child;
     if (cmd->is_report) {
-        buf_printf(why, "one write is one report: write each line by itself");
+        buf_printf(why, "a write can hold only one report: write each line by itself");
         return QE_INVAL;
     }
     if (len == 0 || *line == '\t' || len > REPLICA_REPORT_MAX) {
-        buf_printf(why, "a report begins with a name, and has at most %d bytes: this one has %zu",
+        buf_printf(why,
+                   "a follower's report must begin with a name, and have at most %d bytes: this "
+                   "one has %zu",
                    REPLICA_REPORT_MAX, len);
         return QE_INVAL;
     }

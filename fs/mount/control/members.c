@@ -244,7 +244,7 @@ static void members_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
     if (err)
         fuse_reply_err(req, !id && !is_root(parent) ? EPERM : fs_errno(err));
     else if (proc_is_same(fs->control->clearing, proc_identify(ctx->pid))) {
-        control__refused(fs, ctx->uid, "members", "a program that removes all it finds takes no member out of the cluster: rmdir alone does");
+        control__refused(fs, ctx->uid, "members", "rm -r cannot remove a member from the cluster: use rmdir, or quorumfs member remove");
         fuse_reply_err(req, ENOTEMPTY);
     } else if (control__members_only(SERVICE_OF(fs), &why)) {
         control__refused(fs, ctx->uid, "members", buf_cstr(&why));

@@ -15,9 +15,8 @@ void control_warn(struct fs *fs)
                      "start the container with pid: host (--pid=host)");
     if (fs->unseen[CLOSE_FORBIDDEN])
         replica_warn(fs->replica, CLOSE_FORBIDDEN,
-                     "this daemon may not look into programs that write here, and their closes do "
-                     "not wait for the commit: "
-                     "it lacks the capability SYS_PTRACE");
+                     "this daemon may not inspect programs that write here, and their closes do "
+                     "not wait for the commit: it lacks the capability SYS_PTRACE");
 }
 
 void control__describe(struct fs *fs, struct control_facts *out)

@@ -96,7 +96,7 @@ static void make_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uin
 {
     (void)rev, (void)ino;
     if (err)
-        log_warn("control", "no snapshot could be made: %s", qfs_strerror(err));
+        log_warn("control", "cannot create .quorum/snapshot.db for a backup: %s", qfs_strerror(err));
     copy_done(fs, req, err, data);
     free(data);
 }

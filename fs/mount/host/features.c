@@ -24,8 +24,9 @@ void features_lack(struct fs *fs, enum lack lack)
                          "refuses, statx or utimensat as Linux 5.8 has them",
         [LACKS_NOSYMFOLLOW] = "symbolic links are followed: nosymfollow needs Linux 5.10 and a "
                               "mount by root",
-        [LACKS_SPLICE] = "a stream that is read by sendfile or splice may block its pipe until "
-                         "the first event: Linux is older than 6.6, and the reader cannot be seen",
+        [LACKS_SPLICE] =
+            "an event stream that is read by sendfile or splice may block its pipe until the first "
+            "event: Linux is older than 6.6, and the daemon cannot inspect the reading program",
         [LACKS_KEEPER] = "the next restart ends this mount: its process qfs-linger is gone",
         [LACKS_HELPERS] = "the helper process qfs-helpers is stopped, so inotify may be silent and "
                           "archives are not unpacked: send it SIGCONT",

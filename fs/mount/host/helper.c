@@ -202,7 +202,7 @@ int helpers_fork(struct helpers *h, const struct helper_kind kinds[HELPER_N], in
 
     *h = (struct helpers){.mutex = PTHREAD_MUTEX_INITIALIZER, .kept = keep, .word = word};
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends)) {
-        buf_printf(why, "cannot prepare the process that starts helpers: %s", strerror(errno));
+        buf_printf(why, "cannot prepare the helper process qfs-helpers: %s", strerror(errno));
         return QE_IO;
     }
     fflush(NULL);
@@ -217,7 +217,7 @@ int helpers_fork(struct helpers *h, const struct helper_kind kinds[HELPER_N], in
         h->are_wanted = true;
         return 0;
     }
-    buf_printf(why, "cannot start the process that starts helpers: %s", strerror(errno));
+    buf_printf(why, "cannot start the helper process qfs-helpers: %s", strerror(errno));
     close(ends[0]);
     return QE_IO;
 }

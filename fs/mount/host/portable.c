@@ -30,7 +30,7 @@ void __wrap___archive_write_entry_filetype_unsupported(struct archive *a,
                                                        const char *format)
 {
     (void)entry;
-    archive_set_error(a, EINVAL, "the format %s has no such type of file", format);
+    archive_set_error(a, EINVAL, "the format %s cannot store this type of file", format);
 }
 
 /* json-c seeds its hash with this, which glibc has only from 2.36 on. That one aborts, too. */

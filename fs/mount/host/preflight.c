@@ -110,7 +110,7 @@ int preflight_dir(char **path, struct buf *why)
     if (err)
         return err;
     if (!lstat(parent, &st)) {
-        buf_printf(why, "\"%s\" is a symbolic link to nothing", *path);
+        buf_printf(why, "\"%s\" is a symbolic link whose target does not exist", *path);
         return QE_NOENT;
     }
     return replace_path(path, parent, why);
@@ -185,7 +185,7 @@ static int unmount_dead(const char *path, struct buf *why)
     }
     if (child > 0 && waitpid(child, &status, 0) == child && WIFEXITED(status) && WEXITSTATUS(status) == 0)
         return 0;
-    buf_printf(why, "a mount whose daemon died is on \"%s\" and cannot be taken away: run umount -l on it as root", path);
+    buf_printf(why, "a mount whose daemon died is on \"%s\" and cannot be removed: run umount -l on it as root", path);
     return QE_BUSY;
 }
 
@@ -223,7 +223,7 @@ static int clear_mount(const char *path, const char *dir, bool *kept, struct buf
             return err;
         log_info("mount", "took away the mount of a daemon that died path=\"%s\"", path);
     }
-    buf_printf(why, "too many dead mounts on \"%s\"", path);
+    buf_printf(why, "too many dead mounts on \"%s\": remove them with umount -l", path);
     return QE_BUSY;
 }
 
@@ -357,7 +357,7 @@ int preflight_not_nested(const char *dir, struct buf *why)
     for (char *at = dirname(path); strcmp(at, "/") && strcmp(at, "."); at = dirname(at)) {
         snprintf(current, sizeof current, "%s/CURRENT", at);
         if (!access(current, F_OK) && replica_dir_state(at, NULL) == REPLICA_DIR_READY) {
-            buf_printf(why, "\"%s\" lies in the data directory \"%s\": make it beside that", dir, at);
+            buf_printf(why, "\"%s\" lies in the data directory \"%s\": choose a place outside of it", dir, at);
             return QE_INVAL;
         }
     }
@@ -392,7 +392,8 @@ int preflight_elsewhere(const char *dir, struct buf *why)
     on.dev = st.st_dev;
     if (mounts_each(note_ours, &on) || !on.point[0])
         return 0;
-    buf_printf(why, "data directory \"%s\" lies on the quorumfs that is mounted on \"%s\": it would wait for itself", dir, on.point);
+    buf_printf(why, "data directory \"%s\" lies on the quorumfs that is mounted on \"%s\": the daemon would wait for itself, so "
+                    "use a local disk", dir, on.point);
     return QE_INVAL;
 }
 

@@ -71,7 +71,7 @@ static void hire(struct replay *r)
     err = helpers_hire(r->fs->helpers, HELPER_REPLAYER, &w->sock);
     if (err == QE_AGAIN) { /* replay__dispatch asks again while an item waits */
         if (!c->refused)
-            log_warn("replay", "no worker can be had now: watchers have to wait");
+            log_warn("replay", "cannot start a helper process for inotify now, so events are delayed");
         c->refused = true;
         return;
     }
@@ -193,7 +193,7 @@ void replay__crew_replace(struct replay *r, int64_t before_ns)
 
         if (w->sock < 0 || w->lost || !w->frame.item || w->since_ns >= before_ns || n_lost == CREW_LOST_MAX)
             continue;
-        log_warn("replay", "replaced a worker that was stuck pid=%d rev=%lld", (int)w->pid, (long long)w->frame.item->rev);
+        log_warn("replay", "replaced a worker that was stuck while it sent inotify events pid=%d rev=%lld", (int)w->pid, (long long)w->frame.item->rev);
         w->lost = true;
         kill(w->pid, SIGKILL); /* lets go of the mount, if its call can be ended */
         n_lost++;

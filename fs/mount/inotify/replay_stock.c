@@ -121,7 +121,7 @@ static struct replay_stock *stock_new(struct replay *r, int64_t from, bool has_d
         s->nodes = calloc(HASH_COUNT(r->fs->inodes->by_node) + 1, sizeof *s->nodes);
     if (!s || !s->nodes) {
         free(s);
-        log_warn("replay", "out of memory: watchers are not told what was changed up to now");
+        log_warn("replay", "out of memory: inotify watchers are not told of recent changes, so restart them");
         return NULL;
     }
     s->from = from;

@@ -119,7 +119,10 @@ void drain_save(struct fs *fs, int fd)
     if (!err)
         err = append(&s, &s.table);
     if (err)
-        log_warn("linger", "files that are open end with this daemon: %s", qfs_strerror(err));
+        log_warn("linger",
+                 "cannot save the contents of open files, so programs have to open them again "
+                 "after the restart: %s",
+                 qfs_strerror(err));
     book->drain.n = err ? 0 : s.table.len / sizeof(struct drain_file);
     book->drain.ms = (uint64_t)fs->opt->linger_ms;
     buf_fini(&s.table);
@@ -305,7 +308,8 @@ void drain_serve(const struct handover *old)
         pthread_detach(thread);
         return;
     }
-    log_warn("linger", "out of memory: the calls in the mount of the old cluster fail");
+    log_warn("linger",
+             "out of memory: programs that still use the mount of the old cluster get errors");
     server_end(&loaded);
     free(s);
 }

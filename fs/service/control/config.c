@@ -90,7 +90,7 @@ int control__command_config(const struct service *sv, const char *child, const c
     if (state)
         return state->command(sv, line, cmd, why);
     if (!child || !opts_is_cluster(child)) {
-        buf_printf(why, "a setting of the member is changed in quorumfs.conf");
+        buf_printf(why, "this is a setting of the member: change it in quorumfs.conf, and restart the daemon");
         return QE_ACCES;
     }
     buf_clear(&cmd->hold);

@@ -129,7 +129,7 @@ static int who_has_none(const struct service *sv, struct buf *why)
         return err;
     for (size_t i = 0; !err && i < n; i++)
         if (!all[i].has_key) {
-            buf_printf(why, "member %" PRIu32 " has no key yet: it makes one in the first moments of running at level 2 or above", all[i].id);
+            buf_printf(why, "member %" PRIu32 " has no key yet: try again when it has run for a moment at level 2 or above", all[i].id);
             err = QE_BUSY;
         }
     free(all);
@@ -143,7 +143,7 @@ int control__command_closed(const struct service *sv, const char *line, struct c
 
     replica_glance(sv->replica, &g);
     if (!value_yes(line, &yes) || (!yes && g.closed)) {
-        buf_printf(why, "bad value \"%.40s\" for closed: %s", line, g.closed ? "TLS cannot be turned off again" : "allowed is yes");
+        buf_printf(why, "bad value \"%.40s\" for closed: %s", line, g.closed ? "TLS cannot be turned off again" : "the only allowed value is yes");
         return QE_INVAL;
     }
     if (yes == (g.closed != 0))

@@ -115,8 +115,10 @@ static int key_line(const struct service *sv, uint32_t id, const char *line,
     if (control__members_only(sv, why))
         return QE_PERM;
     if ((!is_forced && strcmp(line, "new") != 0) || id != sv->member) {
-        buf_printf(why, "bad line \"%.40s\": allowed is new, on member %" PRIu32 " itself", line,
-                   id);
+        buf_printf(why,
+                   "bad line \"%.40s\": to replace the key, write \"new\" on member %" PRIu32
+                   " itself",
+                   line, id);
         return QE_INVAL;
     }
     return replica_new_key(sv->replica, is_forced ? NULL : old_tokens_check, &sv, why);

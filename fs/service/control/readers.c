@@ -87,7 +87,7 @@ int control__command_readers(const struct service *sv, const char *child, const 
         return QE_INVAL;
     }
     if (cmd->op.kind) {
-        buf_printf(why, "one write removes one reader: write each line by itself");
+        buf_printf(why, "a write can remove only one reader: write each line by itself");
         return QE_INVAL;
     }
     /* Below that level, a member of an older release would stop at the command. */

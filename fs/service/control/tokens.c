@@ -264,7 +264,7 @@ int control__command_tokens(const struct service *sv, const char *child, const c
     if (!verb)
         return QE_NOMEM;
     if (cmd->op.kind)
-        buf_printf(why, "one write is one change: write each line by itself");
+        buf_printf(why, "a write can hold only one change: write each line by itself");
     else if (!strcmp(line, "begin"))
         err = make_directory(sv, cmd);
     else if (name && !strcmp(verb, "forget"))

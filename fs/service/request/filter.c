@@ -101,7 +101,8 @@ static bool may_read_path_of(const struct request *r, const char *line)
 static int filter_report(const struct request *r, char *line, bool shows_why, struct buf *out)
 {
     enum { AWAY_FIELDS = 2 };
-    char hidden[] = "the reason is hidden, since it also copies files that this token may not read";
+    char hidden[] =
+        "the reason is hidden, since the follower also copies files that this token may not read";
     char *field[REPORT_FIELDS], link[REPLICA_REPORT_MAX];
     int n = 0, err = 0;
 

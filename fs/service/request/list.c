@@ -26,8 +26,8 @@ struct lister {
 
 static int too_large(struct lister *l)
 {
-    buf_printf(&l->r->why, "without a mount, a command can list 100,000 names and 64M, with paths "
-                           "of up to 4095 bytes");
+    buf_printf(&l->r->why, "without a mount, a command can list at most 100,000 names and 64M, "
+                           "with paths of up to 4095 bytes");
     return QE_FBIG;
 }
 

@@ -424,7 +424,7 @@ static int explain(const struct item *i, int err, struct buf *why)
     if (err == QE_XDEV)
         reason = "a link leads out of the tree";
     else if (err == QE_NOENT && i->r.mode == 0)
-        reason = "a hard link to a file that is not there";
+        reason = "a hard link to a file that does not exist";
     else if (err == QE_PERM && !S_ISREG(i->r.mode) && !S_ISDIR(i->r.mode) && !S_ISLNK(i->r.mode))
         reason = "neither a file, a directory nor a symbolic link";
     else if (err == QE_LOOP)

@@ -109,7 +109,7 @@ find_outcome() {
         outcome='harmless or healed'
         [ "$(said_by 3 member)" = 3 ] || outcome=replaced
         wait_until 30 has_tree 3 || outcome='wrong read'
-    elif has_exited 3 && tail -3 "$M3.log" | grep -q 'init --join'; then
+    elif has_exited 3 && tail -3 "$M3.log" | grep -q 'use quorumfs join'; then
         outcome='stops with the remedy'
     else
         outcome='out of service'

@@ -60,7 +60,7 @@ damage_log() { # damage_log DIR
     grep 'without "raft", and then run quorumfs restore' m1.log
     fails_with 'quorumfs restore COPY' "$QUORUMFS" check d1
     run "$QUORUMFS" restore d1 new
-    [[ $status == 1 && $output == *'has no "raft"'* && $output != *truncate* ]]
+    [[ $status == 1 && $output == *'this one without "raft"'* && $output != *truncate* ]]
     mv d1 copy
     rm -r copy/raft
     "$QUORUMFS" restore copy d1 2>&1 | grep 'warning: restore: '

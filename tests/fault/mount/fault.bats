@@ -179,7 +179,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     local i=0 n round free
     small_disk 200M
     daemon_start
-    allow_log 'is filling up: history before|nearly full|gave up the ballast|no disk space for the ballast|no space left on the disk'
+    allow_log 'is filling up: history before|nearly full|no disk space for an emergency reserve|no space left on the disk'
     head -c 1000000 /dev/urandom >"$S/v"
     for round in 1 2 3; do # the database file stays as long as it was, and each time a little more is lost if something is
         while cp "$S/v" "$MNT/f$i" 2>err; do i=$((i + 1)); done
@@ -204,7 +204,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     local rewrite='import shutil, sys; [shutil.copyfile(*sys.argv[1:]) for _ in range(50)]'
     small_disk 200M
     daemon_start
-    allow_log 'is filling up: history before|nearly full|gave up the ballast|no disk space for the ballast|no space left on the disk'
+    allow_log 'is filling up: history before|nearly full|no disk space for an emergency reserve|no space left on the disk'
     head -c 1000000 /dev/urandom >"$S/v"
     while cp "$S/v" "$MNT/f$i" 2>err; do i=$((i + 1)); done
     grep -q 'No space left' err
@@ -223,7 +223,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     local i=0
     small_disk 200M
     daemon_start
-    allow_log 'is filling up: history before|nearly full|gave up the ballast|no disk space for the ballast|no space left on the disk'
+    allow_log 'is filling up: history before|nearly full|no disk space for an emergency reserve|no space left on the disk'
     echo yes >"$MNT/.quorum/config/etcd-keys"
     head -c 1000000 /dev/urandom >"$S/v"
     mkdir "$MNT/d" "$S/empty"
@@ -340,7 +340,7 @@ refused() { # refused TEXT... -- ARG...: status 1 or 2, one line with all texts
     daemon_stop
     rm -r "$DIR/raft"
     mv "$S/early" "$DIR/raft"
-    refused 'a copy that was made while quorumfs ran' 'init NEWDIR --from' -- mount "$DIR" "$MNT"
+    refused 'a copy that was made while quorumfs ran' 'quorumfs restore COPY NEWDIR' -- mount "$DIR" "$MNT"
     rm -r "$DIR/raft"
     within 30 "$QUORUMFS" init "$S/new" --from "$DIR"
     DIR=$S/new daemon_start

@@ -168,7 +168,7 @@ static void messages_before_a_hello_are_closed(void **state)
     node_open(1);
     fd = stranger();
     say_frame(fd, FRAME_PEER, &m.base, NULL, 0);
-    closed_with_one_line(fd, "not due");
+    closed_with_one_line(fd, "unexpected kind");
 }
 
 static void half_a_frame_is_forgotten(void **state)

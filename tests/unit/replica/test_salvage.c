@@ -87,7 +87,7 @@ static void refused(const char *word)
 
     assert_int_equal(restore(&why), QE_CORRUPT);
     assert_says(&why, word);
-    assert_says(&why, "begin with"); /* what to do */
+    assert_says(&why, "restore from"); /* what to do */
     assert_int_not_equal(replica_dir_state(new.dir, NULL), REPLICA_DIR_READY);
     buf_fini(&why);
 }
@@ -284,7 +284,7 @@ static void damage_below_what_the_database_has_is_no_matter(void **state)
     shell("mkdir newer && cp dir/state-1.db* newer/ && rm dir/state-1.db* && cp keep/* dir/");
     last_segment(0, path);
     flip_byte(path, 60);
-    refused("is damaged behind index");
+    refused("is damaged after index");
     flip_byte(path, 60);
     restored();
     has("a", 1);

@@ -594,7 +594,7 @@ static void refusal_changes_no_file(void **state)
     write_closed("0000000000000039-0000000000000041", 2);
     assert_int_equal(examine(&why), QE_CORRUPT);
     assert_says(&why, "0000000000000039-0000000000000041");
-    assert_says(&why, "init --join");
+    assert_says(&why, "quorumfs join");
     write_closed("0000000000000039-0000000000000041", 3);
     for (uint64_t applied = 41; applied <= 42; applied++) /* another entry, and a lost one */
         assert_int_equal(segment_examine(dir, cluster_id, &(struct store_position){.applied = applied, .term = 2}, &why), QE_CORRUPT);

@@ -74,7 +74,7 @@ int mount_open(struct client *c, const char *path)
     if (!path)
         return find_default(c);
     if (!*path)
-        return client_usage(c, "the mount point is an empty word");
+        return client_usage(c, "the mount point is an empty string");
     absolute = path_absolute(c, path);
     mount = absolute ? trees_mount_of(c, absolute) : NULL;
     if (mount && !strcmp(mount, absolute))
@@ -112,7 +112,7 @@ int mount_open_path(struct client *c, const char *path, bool follow, const char 
     if (status)
         return status;
     if (!*path) /* an unset variable must not mean the whole tree */
-        return client_usage(c, "the path is an empty word");
+        return client_usage(c, "the path is an empty string");
     absolute = path_resolve(c, path, follow);
     mount = absolute ? trees_locate(c, absolute, out) : NULL;
     if (mount && c->endpoint && !trees_are_same(c, mount, endpoint_name(c)))
@@ -133,6 +133,6 @@ int mount_open_path(struct client *c, const char *path, bool follow, const char 
     if (!mount)
         return client_fail(c, "\"%s\" is not on a quorumfs mount%s", path, suggest_key(c, path));
     if (path_is_within(*out, ".quorum"))
-        return client_fail(c, "\"%s\" is in .quorum, which is no part of the tree", path);
+        return client_fail(c, "\"%s\" is in .quorum, which is not part of the tree", path);
     return settle(c, mount, path);
 }

@@ -88,6 +88,6 @@ int mount_put_back(struct update *u, struct comparison *k, struct side *before)
             return update_fail(u, "put back", x->path, error);
     }
     if (n_others > 0)
-        client_warn("only root can give %zu of the names their old owner and group", n_others);
+        client_warn("only root can give %zu of the files their old owner and group", n_others);
     return 0;
 }

@@ -308,7 +308,9 @@ void mount_drop_unchanged(struct update *u, int64_t rev, struct changes *changes
     for (size_t i = 0; i < changes->n; i++)
         unsure = unsure || changes->list[i].kind == CHANGE_CHANGED;
     if (unsure && rev > u->seen && events_read_some(u->c, u->path, &after, rev, &events)) {
-        client_warn("files that are listed as changed may be the same: %s", buf_cstr(u->c->why));
+        client_warn("some files that are listed as changed may be unchanged, because the history "
+                    "cannot be read: %s",
+                    buf_cstr(u->c->why));
         buf_clear(u->c->why);
     } else {
         if (events.n > 0)

@@ -48,8 +48,9 @@ static int begin(struct update *u, const struct revision_scope *scopes, size_t n
     u->has_conflict = error == EMFILE;
     if (endpoint_note_outage(c, error))
         return client_fail(c, "cannot begin a transaction in %s/txn: %s", mount_control(c),
-                           error == EMFILE ? "too many are open; rmdir ends one"
-                                           : client_strerror(error));
+                           error == EMFILE
+                               ? "too many are open; end one by removing its directory with rmdir"
+                               : client_strerror(error));
     cleanup_note(CLEANUP_CONTROL, dir);
     u->tree.root = open(client_format(c, "%s/tree", dir), O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (u->tree.root < 0)
@@ -75,8 +76,10 @@ static int commit_once(struct update *u, int64_t *rev)
     if (said && strcmp(said, "unknown") != 0)
         return mount_explain_refusal(u, error);
     u->txn->doubt = said ? MOUNT_TIMED_OUT : MOUNT_MEMBER_GONE;
-    return client_fail(u->c, "%s: all of it may be committed, or nothing; quorumfs log will tell",
-                       client_strerror(error ? error : errno));
+    return client_fail(
+        u->c,
+        "%s: the change was committed either completely or not at all; check with quorumfs log",
+        client_strerror(error ? error : errno));
 }
 
 static int commit(struct update *u, struct patience *patience, int64_t *rev)

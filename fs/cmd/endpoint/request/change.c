@@ -255,8 +255,9 @@ static int commit(struct update *u, struct patience *patience, int64_t *rev)
     if (!is_in_doubt || (found == 0 && error == ECANCELED))
         return refuse(u, error, reason);
     c->outage = 0;
-    return client_fail(c, "%s: all of it may be committed, or nothing; quorumfs log will tell",
-                       error == ECANCELED ? "the answer was lost" : reason);
+    return client_fail(
+        c, "%s: the change was committed either completely or not at all; check with quorumfs log",
+        error == ECANCELED ? "the member's answer was lost" : reason);
 }
 
 const struct update_ops request_update_ops = {

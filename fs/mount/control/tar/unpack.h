@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 enum { UNPACK_SEND_MAX = 64 << 10, UNPACK_ANSWER_MAX = 160 << 10 };
-#define UNPACK_NO_TAR "this is not a tar archive; one that is compressed has to be unpacked on its way, as by: zcat conf.tgz > tree.tar"
+#define UNPACK_NO_TAR "this is not a tar archive; decompress a compressed one first, as in: zcat conf.tgz > tree.tar"
 
 /* helper_kind.main */
 void unpack_main(int sock, const void *data);

@@ -593,7 +593,7 @@ static void write_commit(fuse_req_t req, struct txn *t, const char *data, size_t
 
     for (size_t i = 0; i < size; i++)
         if (data[i] != '\n' && data[i] != ' ') {
-            commit_failed(req, t, "allowed is an empty line");
+            commit_failed(req, t, "to commit the transaction, write only an empty line, as in: echo > commit");
             commit_done(req, QE_INVAL, 0, size);
             return;
         }
@@ -609,7 +609,7 @@ static void write_commit(fuse_req_t req, struct txn *t, const char *data, size_t
         err = check_required(req, t);
     if (err || !is_unfinished(t)) {
         if (err)
-            commit_failed(req, t, err == QE_INVAL ? "an earlier write was refused; see the file status" : qfs_strerror(err));
+            commit_failed(req, t, err == QE_INVAL ? "an earlier write was refused; the transaction's file \"status\" says why" : qfs_strerror(err));
         commit_done(req, err, 0, size);
         return;
     }
@@ -645,7 +645,7 @@ static void write_message(fuse_req_t req, struct txn *t, const char *data, size_
     } else if (g.level < STORE_AUTHOR_LEVEL) {
         fuse_reply_err(req, EOPNOTSUPP);
     } else if (len >= sizeof t->message || memchr(data, 0, len)) {
-        control__failed(t->fs, fuse_req_ctx(req)->uid, "txn/NAME/message", "allowed are 255 bytes of text");
+        control__failed(t->fs, fuse_req_ctx(req)->uid, "txn/NAME/message", "the message must be text of at most 255 bytes");
         fuse_reply_err(req, EINVAL);
     } else {
         memcpy(t->message, data, len);

@@ -74,7 +74,7 @@ static int take_quoted(struct line *l, struct buf *out)
             const char *at = l->p[1] ? strchr(from, l->p[1]) : NULL;
 
             if (!at)
-                return bad(l, "an escape that there is not");
+                return bad(l, "the condition has an unknown backslash escape");
             c = to[at - from];
             l->p++;
         }
@@ -83,7 +83,7 @@ static int take_quoted(struct line *l, struct buf *out)
     if (err)
         return err;
     if (*l->p != '"')
-        return bad(l, "a quote that does not end");
+        return bad(l, "the condition lacks a closing quote");
     l->p++;
     return 0;
 }
@@ -106,11 +106,11 @@ static int check_bare(struct line *l, size_t len)
 
     for (size_t i = 0; i < len; i++)
         if (iscntrl((unsigned char)l->p[i]))
-            return bad(l, "a control character outside of double quotes");
+            return bad(l, "the condition has a control character outside of double quotes");
     if (has_sign(l->p, len, unseen, false) || has_sign(l->p, len, unseen, true))
-        return bad(l, "a no-break or invisible space outside of double quotes");
+        return bad(l, "the condition has a no-break or invisible space outside of double quotes");
     if (len > 1 && has_sign(l->p, len, quotes, false) && has_sign(l->p, len, quotes, true))
-        return bad(l, "other quotes than plain double ones");
+        return bad(l, "the condition has other quotes than plain double ones");
     return 0;
 }
 
@@ -127,7 +127,7 @@ static int take_word(struct line *l, struct buf *out, size_t *at, size_t *len)
         size_t n = strcspn(l->p, " \t");
 
         if (n == 0)
-            return bad(l, "a word is missing");
+            return bad(l, "a word is missing in the condition");
         err = check_bare(l, n);
         if (!err)
             err = buf_append(out, l->p, n);
@@ -135,7 +135,7 @@ static int take_word(struct line *l, struct buf *out, size_t *at, size_t *len)
     }
     *len = out->len - *at;
     if (!err && *l->p && *l->p != ' ' && *l->p != '\t')
-        return bad(l, "more than a word");
+        return bad(l, "a space is missing after the closing quote");
     return err;
 }
 
@@ -148,7 +148,7 @@ static int take_compare(struct line *l, enum store_compare *out)
         return 0;
     }
     if (!*l->p || !strchr("=<>", *l->p))
-        return bad(l, "one of = != < > is missing");
+        return bad(l, "one of the operators = != < > is missing");
     *out = *l->p == '=' ? STORE_EQ : *l->p == '<' ? STORE_LT : STORE_GT;
     l->p++;
     return 0;
@@ -162,7 +162,7 @@ static int take_number(struct line *l, int64_t *out)
     errno = 0;
     *out = isdigit((unsigned char)*l->p) ? strtoll(l->p, &end, 10) : 0;
     if (!isdigit((unsigned char)*l->p) || errno || (*end && *end != ' ' && *end != '\t'))
-        return bad(l, "a number is missing");
+        return bad(l, "a number is missing in the condition");
     l->p = end;
     return 0;
 }
@@ -170,7 +170,7 @@ static int take_number(struct line *l, int64_t *out)
 static int take_end(struct line *l)
 {
     skip_blanks(l);
-    return *l->p ? bad(l, "something after the end") : 0;
+    return *l->p ? bad(l, "there is extra text after the condition") : 0;
 }
 
 /* The enum store_condition_kind for the first word of a line; 0: none. */
@@ -223,7 +223,7 @@ static int take_equals(struct line *l, struct store_condition *c)
 {
     int err = take_compare(l, &c->compare);
 
-    return !err && c->compare != STORE_EQ ? bad(l, "only = is allowed before") : err;
+    return !err && c->compare != STORE_EQ ? bad(l, "this condition allows only the operator =, and has another one that ends") : err;
 }
 
 /* Takes what follows the path. Texts are appended to `bytes`. */
@@ -244,7 +244,7 @@ static int take_rest(struct line *l, struct buf *bytes, struct store_condition *
         err = take_equals(l, c);
         skip_blanks(l);
         if (!err && *l->p != '"')
-            return bad(l, "a text in quotes is missing");
+            return bad(l, "the condition needs a text in double quotes");
         if (!err)
             err = take_word(l, bytes, &at, &len);
         if (!err)
@@ -253,11 +253,11 @@ static int take_rest(struct line *l, struct buf *bytes, struct store_condition *
     if (c->kind == STORE_IF_LEASE) {
         err = take_compare(l, &c->compare);
         if (!err && c->compare != STORE_EQ)
-            return bad(l, "only = is allowed before");
+            return bad(l, "this condition allows only the operator =, and has another one that ends");
         if (!err)
             err = take_word(l, bytes, &at, &len);
         if (!err && !store_lease_name_ok((const char *)bytes->data + at, len))
-            return bad(l, "no name of a lease before");
+            return bad(l, "the condition has an invalid lease name that ends");
         if (!err)
             c->bytes = (struct store_bytes){(const void *)(uintptr_t)at, len};
     }
@@ -307,15 +307,15 @@ static int check_name(struct txn *t, const struct perm *who, struct line *l, con
     int err;
 
     if (memchr(name, 0, len))
-        return bad(l, "a path with a NUL");
+        return bad(l, "the condition has a path with a NUL byte that ends");
     if (c->kind == STORE_IF_LOCK)
-        return store_lock_name_ok(name, len) ? 0 : bad(l, "a name that no lock has");
+        return store_lock_name_ok(name, len) ? 0 : bad(l, "the condition has an invalid lock name that ends");
     if (has_dots(name, len)) {
         buf_printf(l->why, "the path has . or .. in it: paths begin at the root of the tree");
         return QE_INVAL;
     }
     if (is_control_path(name, len)) {
-        buf_printf(l->why, "the path is in .quorum, which is no part of the tree: for a lock, write lock NAME = TOKEN");
+        buf_printf(l->why, "the path is in .quorum, which is not part of the tree: for a lock, write lock NAME = TOKEN");
         return QE_INVAL;
     }
     if (is_outside(t, name, len)) {
@@ -324,7 +324,7 @@ static int check_name(struct txn *t, const struct perm *who, struct line *l, con
     }
     err = check_access(t, t->rev, who, name, len, compares_content(c));
     if (err == QE_ACCES)
-        buf_printf(l->why, "the path cannot be looked at");
+        buf_printf(l->why, "the condition's path cannot be looked up");
     return err;
 }
 
@@ -357,7 +357,7 @@ int txn_require(struct txn *t, const struct perm *who, const char *line, struct 
 
     assert(t->state == TXN_OPEN && !strchr(line, '\n'));
     if (t->require.len + strlen(line) > TXN_REQUIRE_BYTES_MAX || t->conditions.len / sizeof c >= TXN_READS_MAX) {
-        buf_printf(why, "too many requirements");
+        buf_printf(why, "the transaction has too many conditions");
         return QE_2BIG;
     }
     err = take_line(t, who, &l, &c);
@@ -435,12 +435,12 @@ void txn_require_write(fuse_req_t req, struct txn *t, const char *data, size_t s
     int err = t->state == TXN_OPEN ? perm_of(req, &who) : QE_PERM;
 
     if (!err && (size > WRITE_BYTES_MAX || memchr(data, 0, size))) {
-        buf_printf(&why, size > WRITE_BYTES_MAX ? "a write of more than 64 KiB" : "a text with NUL bytes, as UTF-16 has: save it as UTF-8");
+        buf_printf(&why, size > WRITE_BYTES_MAX ? "a write of more than 64 KiB is too large: write fewer lines at once" : "the text has NUL bytes, as UTF-16 has: save it as UTF-8");
         err = QE_INVAL;
     }
     /* Most likely stdio has cut the text within a line, and the rest comes with the next write. */
     if (!err && size && size % STDIO_BYTES == 0 && data[size - 1] != '\n') {
-        buf_printf(&why, "a write of %zu bytes that ends within a line: write whole lines, at most %d bytes at once", size, STDIO_BYTES - 1);
+        buf_printf(&why, "a write of %zu bytes ends within a line: write whole lines, at most %d bytes at once", size, STDIO_BYTES - 1);
         err = QE_INVAL;
     }
     if (!err)

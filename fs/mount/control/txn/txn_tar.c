@@ -218,7 +218,7 @@ static bool another_follows(const uint8_t *bytes, size_t len, int64_t at)
 
 static int fail_at_another(struct txn_tar *tar)
 {
-    return fail(tar, QE_INVAL, "a header is damaged, or one more archive follows: write each to a file tree.tar that was opened for it");
+    return fail(tar, QE_INVAL, "a header is damaged, or one more archive follows: open tree.tar again for each archive");
 }
 
 static void write_end(fuse_req_t req, int err, struct tar_write *w)
