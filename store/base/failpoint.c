@@ -75,6 +75,8 @@ bool failpoint_hit(const char *name)
 
         nanosleep(&t, NULL);
     }
+    if (!strncmp(action, "jitter:", 7))
+        usleep((useconds_t)(rand() % (labs(atol(action + 7)) + 1)));
     while (!strncmp(action, "hold:", 5) && access(action + 5, F_OK) == 0)
         nanosleep(&(struct timespec){.tv_nsec = 5000000}, NULL);
     if (!strncmp(action, "while:", 6))

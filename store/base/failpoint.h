@@ -2,7 +2,7 @@
  *
  * QUORUMFS_FAILPOINTS="store.commit=crash@5,store.apply=stall:2000": a list of
  * NAME=ACTION[@HIT]; ACTION is crash (SIGKILL to oneself), error (the call returns true), half
- * (it returns true at every second hit, by chance),
+ * (it returns true at every second hit, by chance), jitter:US (a random pause of up to so many microseconds),
  * while:FILE (it returns true as long as that file is there), stall:MS, or hold:FILE (it stands
  * still as long as that file is there). With @HIT it acts at that hit only (1 is the first),
  * else at every hit. Compiled in when QFS_FAILPOINTS is defined (all presets but release);

@@ -1,10 +1,14 @@
 /* Read-only connections. Each has its own thread and its own transactions. */
 #include "store/db/reader.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
+
+#include "store/base/failpoint.h"
+#include "store/snapshot.h"
 
 enum { REMEMBERED = 256 }; /* inodes, unless a reader asks for more */
 
@@ -78,6 +82,7 @@ void store_reader_close(struct store_reader *r)
 {
     if (!r)
         return;
+    store_snapshot_end(r);
     store_read_end(r);
     pthread_mutex_lock(&r->store->where);
     DL_DELETE(r->store->readers, r);
@@ -162,6 +167,8 @@ static void release(struct store_reader *r)
         leave_old_database(r);
 }
 
+/* SQLite keeps a read transaction open until its last statement is reset. So this statement stays
+ * on its row until `end`, which saves a BEGIN and a COMMIT. */
 static int read_span(struct store_reader *r)
 {
     sqlite3_stmt *q;
@@ -170,16 +177,11 @@ static int read_span(struct store_reader *r)
     r->conn.idle = false;
     r->note = atomic_load(&r->store->stamps.committed);
     q = conn_stmt(&r->conn, STMT_META_SPAN);
-    err = conn_do(&r->conn, STMT_BEGIN_READ);
-    if (!err)
-        err = conn_get(&r->conn, q, QE_CORRUPT); /* the first row read fixes what is seen */
-    if (err) {
-        conn_rollback(&r->conn);
+    err = conn_get(&r->conn, q, QE_CORRUPT);
+    if (err)
         return err;
-    }
     r->rev = col_i(q, 0);
     r->compacted = col_i(q, 1);
-    conn_reset(q);
     return 0;
 }
 
@@ -202,8 +204,7 @@ static int begin(struct store_reader *r)
 
 static void end(struct store_reader *r)
 {
-    if (conn_do(&r->conn, STMT_COMMIT))
-        conn_rollback(&r->conn);
+    conn_reset(conn_stmt(&r->conn, STMT_META_SPAN));
     if (r->conn.damaged)
         reader_tell_damage(r, STORE_DAMAGED);
     r->conn.damaged = false;
@@ -224,16 +225,65 @@ int store_read_begin(struct store_reader *r, int64_t *rev)
 
 void store_read_end(struct store_reader *r)
 {
-    if (!r->begun)
+    if (!r->begun || r->in_snapshot)
         return;
     r->begun = false;
     end(r);
 }
 
+void store_snapshot_begin(struct store_reader *r)
+{
+    assert(!r->depth && (r->in_snapshot || !r->begun));
+    r->in_snapshot = true;
+}
+
+void store_snapshot_end(struct store_reader *r)
+{
+    if (!store_snapshot_is_open(r))
+        return;
+    assert(!r->depth);
+    r->in_snapshot = false;
+    r->n_seen = 0;
+    store_read_end(r);
+}
+
+bool store_snapshot_is_open(const struct store_reader *r)
+{
+    return r && r->in_snapshot;
+}
+
+void reader_check_version(struct store_reader *r, int64_t at, uint64_t ino, int err,
+                          const struct store_attr *attr)
+{
+#ifdef QFS_FAILPOINTS
+    struct seen_version now = {.ino = ino};
+
+    if (!r->in_snapshot || at != STORE_HEAD || (err && err != QE_NOENT))
+        return;
+    if (!err) {
+        now.mod_rev = attr->mod_rev;
+        now.ctime_ns = attr->ctime_ns;
+    }
+    for (const struct seen_version *seen = r->seen; seen < r->seen + r->n_seen; seen++) {
+        if (seen->ino == ino) {
+            assert(seen->mod_rev == now.mod_rev && seen->ctime_ns == now.ctime_ns);
+            return;
+        }
+    }
+    if (r->n_seen < SEEN_MAX)
+        r->seen[r->n_seen++] = now;
+#else
+    (void)r, (void)at, (void)ino, (void)err, (void)attr;
+#endif
+}
+
 void reader_close_at(struct store_reader *r)
 {
+    if (r->in_snapshot && FAILPOINT("store.snapshot.lost"))
+        r->begun = false;
     if (--r->depth == 0 && !r->begun)
         end(r);
+    (void)FAILPOINT("store.read");
 }
 
 int reader_open_at(struct store_reader *r, int64_t *at)
@@ -242,6 +292,7 @@ int reader_open_at(struct store_reader *r, int64_t *at)
 
     if (err)
         return err;
+    r->begun = r->begun || r->in_snapshot;
     r->depth++;
     if (*at != STORE_HEAD && *at < r->compacted)
         err = QE_STALE;

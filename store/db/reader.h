@@ -4,15 +4,25 @@
 
 #include "store/internal.h"
 
+enum { SEEN_MAX = 8 }; /* the first inodes of a snapshot, which are checked */
+
+struct seen_version {
+    uint64_t ino;
+    int64_t mod_rev, ctime_ns; /* both 0: the inode was missing */
+};
+
 struct store_reader {
     struct store *store;    /* borrowed */
     uint64_t generation;    /* of the database that `conn` has open */
     struct conn conn;       /* under `in_use` */
     bool begun;             /* between store_read_begin and store_read_end */
+    bool in_snapshot;       /* between store_snapshot_begin and store_snapshot_end */
     int depth;              /* functions at work: a callback may read, too */
     int64_t rev, compacted; /* of the transaction begun */
     uint64_t note;          /* likewise: recent.h */
     struct recent recent;
+    struct seen_version seen[SEEN_MAX]; /* in this snapshot; only with failpoints */
+    size_t n_seen;
     pthread_mutex_t in_use; /* held during a transaction. Else the store may close `conn` */
     struct store_reader *prev, *next; /* of the store, under its `where` */
 };
@@ -22,6 +32,9 @@ struct store_reader {
 int reader_open_at(struct store_reader *r, int64_t *at);
 int reader_open(struct store_reader *r); /* at the newest revision */
 void reader_close_at(struct store_reader *r);
+/* With failpoints, asserts that a snapshot shows only one version of the inode. `err` and `attr`
+ * are the result of a read at the revision `at`. */
+void reader_check_version(struct store_reader *r, int64_t at, uint64_t ino, int err, const struct store_attr *attr);
 void reader_tell_damage(struct store_reader *r, enum store_damage damage);
 
 #endif

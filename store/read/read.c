@@ -2,16 +2,29 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/base/failpoint.h"
 #include "store/base/le.h"
 #include "store/db/reader.h"
 
 /* ---- Entries ------------------------------------------------------------------------------------------------------------- */
 
-/* Whether what was read lately may answer. Within a transaction all is of that one's revision. */
-static bool may_remember(const struct store_reader *r, int64_t at)
+/* Whether what was read lately may answer. That has not changed since it was read, so it is also
+ * true in a snapshot. But the snapshot has to be fixed first, or its next read could be newer. */
+static bool may_remember(struct store_reader *r, int64_t at)
 {
-    return at == STORE_HEAD && !r->begun && !r->depth && r->generation == atomic_load(&r->store->generation) &&
-           store_damage(r->store) != STORE_UNREADABLE;
+    if (at != STORE_HEAD || r->depth || (r->begun && !r->in_snapshot))
+        return false;
+    if (r->in_snapshot && store_read_begin(r, NULL))
+        return false;
+    return r->generation == atomic_load(&r->store->generation) && store_damage(r->store) != STORE_UNREADABLE;
+}
+
+/* Ends a read that needed no query. */
+static int remembered(struct store_reader *r, const struct store_attr *attr)
+{
+    reader_check_version(r, STORE_HEAD, attr->ino, 0, attr);
+    (void)FAILPOINT("store.read");
+    return 0;
 }
 
 /* A directory's times and links go on in its node row without a version: as of a revision it
@@ -22,6 +35,7 @@ static int attr_as_of(struct store_reader *r, int64_t asked, int64_t at, uint64_
     struct content_at where;
     int err = attr_at(&r->conn, store_ino_kind(ino) == STORE_DIR ? asked : at, ino, &attr, &where);
 
+    reader_check_version(r, asked, ino, err, &attr);
     if (!err && asked == STORE_HEAD)
         recent_keep_attr(&r->recent, r->note, &attr);
     if (!err)
@@ -39,7 +53,7 @@ int store_lookup(struct store_reader *r, int64_t at, uint64_t parent, const void
     if (store_is_blank(r->store))
         return QE_IO;
     if (may_remember(r, at) && recent_lookup(&r->recent, &r->store->stamps, parent, bytes, out))
-        return 0;
+        return remembered(r, out);
     err = reader_open_at(r, &at);
     if (err)
         return err;
@@ -58,7 +72,7 @@ int store_getattr(struct store_reader *r, int64_t at, uint64_t ino, struct store
     int err;
 
     if (may_remember(r, at) && recent_attr(&r->recent, &r->store->stamps, ino, out))
-        return 0;
+        return remembered(r, out);
     err = reader_open_at(r, &at);
     if (err)
         return err;
@@ -102,6 +116,7 @@ int store_content(struct store_reader *r, int64_t at, uint64_t ino, struct buf *
     if (err)
         return err;
     err = attr_at(&r->conn, at, ino, &a, &where);
+    reader_check_version(r, at, ino, err, &a);
     if (!err && store_ino_kind(ino) == STORE_DIR)
         err = QE_ISDIR;
     if (!err)

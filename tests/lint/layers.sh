@@ -24,7 +24,7 @@ forbid store 'replica/.*|fs/.*' 'store knows neither replica nor fs'
 forbid store/base '(store/.+|sqlite3)\.h' 'store/base knows nothing of the store' 'store/base/.*'
 forbid replica 'fs/.*' 'replica does not know fs'
 forbid replica 'store/.*' 'replica sees store/store.h and store/aside.h only' 'store/(store|aside|base/.*)\.h'
-forbid fs 'store/.*' 'fs sees store/store.h and store/keys.h only' 'store/(store|keys|base/.*)\.h'
+forbid fs 'store/.*' 'fs sees store/store.h, store/keys.h and store/snapshot.h only' 'store/(store|keys|snapshot|base/.*)\.h'
 forbid fs 'replica/.*' 'fs sees replica/replica.h and replica/tokens.h only' 'replica/(replica|tokens)\.h'
 
 forbid store 'raft.*|uv\.h|fuse.*' 'raft and uv are for replica, fuse is for fs'

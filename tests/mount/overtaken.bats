@@ -7,12 +7,13 @@ load ../lib/cluster
 load ../lib/api
 
 setup_file() {
-    local point points=
+    local point points
     root_file
+    points=fs.lookup.early=while:$QFS_ROOT/hold.early
     ETCD=127.0.0.1:$(api_port)
     export ETCD QUORUMFS_ETCD=http://$ETCD
-    for point in fs.content.load fs.dir.listed fs.facts.writer; do
-        points+=${points:+,}$point=hold:$QFS_ROOT/hold.$point
+    for point in fs.content.load fs.dir.listed fs.facts.writer fs.create.found; do
+        points+=,$point=hold:$QFS_ROOT/hold.$point
     done
     QUORUMFS_FAILPOINTS=$points daemon_start
 }
@@ -62,11 +63,13 @@ size_during() { # size_during FD COMMAND...: A calls fstat
     A pread 5 0 9 # a second read of the start moves this descriptor alone
     same "newest content" "$(said)" 333
     size_during 5 ctl put "$KEY" 4444
-    same size "$(said)" 4
+    same size "$(said)" 3
     for fd in 3 4 5; do
         A pread "$fd" 0 9
-        same "content by $fd" "$(said)" 4444
+        same "content by $fd" "$(said)" 333
     done
+    A size 5
+    same "size at the next stat" "$(said)" 4
 }
 
 @test "a file that is deleted during the stat is read in its last version" {
@@ -74,6 +77,18 @@ size_during() { # size_during FD COMMAND...: A calls fstat
     same size "$(said)" 2
     A pread 3 0 9
     same content "$(said)" 22
+}
+
+# The LOOKUP misses the file, as if another member made it a moment later.
+@test "open with O_CREAT succeeds although the name comes and goes meanwhile" {
+    put g 333
+    hold fs.create.found
+    touch "$QFS_ROOT/hold.early"
+    actor_begin A open 4 g rc
+    meanwhile ctl del "${KEY%/*}/g"
+    actor_end A
+    A pread 4 0 9
+    same content "$(said)" 333
 }
 
 @test "user.quorum describes one version" {

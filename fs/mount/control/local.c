@@ -82,11 +82,7 @@ static void local_getattr(fuse_req_t req, fuse_ino_t node)
 
 static int local_content(struct fs *fs, uint64_t ino, struct buf *out)
 {
-    struct store_attr last;
-    const int err = store_content(fs->reader, STORE_HEAD, ino, out, NULL);
-    const int64_t at = err == QE_NOENT ? content_deleted_at(fs, ino, &last) : 0;
-
-    return at ? store_content(fs->reader, at, ino, out, NULL) : err;
+    return store_content(fs->reader, content_last_rev(fs, ino), ino, out, NULL);
 }
 
 static void local_readlink(fuse_req_t req, fuse_ino_t node)
@@ -259,12 +255,12 @@ static void local_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t of
 
 static void local_getxattr(fuse_req_t req, fuse_ino_t node, const char *name, size_t size)
 {
-    xattrs_get_at(req, STORE_HEAD, fs_number_of(node), name, size);
+    xattrs_get_at(req, content_last_rev(fs_of(req), fs_number_of(node)), fs_number_of(node), name, size);
 }
 
 static void local_listxattr(fuse_req_t req, fuse_ino_t node, size_t size)
 {
-    xattrs_list_at(req, STORE_HEAD, fs_number_of(node), size);
+    xattrs_list_at(req, content_last_rev(fs_of(req), fs_number_of(node)), fs_number_of(node), size);
 }
 
 const struct control_view control__local_view = {

@@ -165,22 +165,14 @@ static void pin_in_process(struct inode *in, pid_t tid, struct content *told)
     }
 }
 
-/* Another thread applies commits meanwhile. So the version is loaded only once, together with its
- * attributes, and all open files get that one. */
 void asker_told(struct inode *in, struct asker who, struct store_attr *attr)
 {
     const bool own = has_opened_reader(in, who.tid);
     struct handle *h = next_meant(in->handles, who, own);
     struct content *newest = NULL;
 
-    if (h && attr->nlink) {
-        const int err = content_load(h->fs, in, h->uid, &newest, attr);
-
-        if (err == QE_NOENT)
-            attr->nlink = 0;
-        else if (err)
-            return; /* they go on with what they have */
-    }
+    if (h && attr->nlink && content_load(h->fs, in, h->uid, &newest, attr))
+        return; /* they go on with what they have */
     for (; h; h = next_meant(h->next, who, own)) {
         if (!newest)
             cursor_choose_last(h);

@@ -29,8 +29,7 @@ struct asker asker_of(struct fs *fs, const struct inode *in, pid_t tid, int fd);
  * descriptor for writing. NULL: the asker is told what is committed. */
 struct handle *asker_writer(struct inode *in, struct asker who);
 /* The asker is about to be told `attr`. Its clean open files move to that version, unless they are
- * in the middle of another one; pinned.h may take them back. If there is a newer version by now,
- * `attr` becomes that one's. If the file has been deleted by now, its link count becomes 0. */
+ * in the middle of another one; pinned.h may take them back. It needs the snapshot of `attr`. */
 void asker_told(struct inode *in, struct asker who, struct store_attr *attr);
 
 #endif

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "store/base/failpoint.h"
+#include "store/snapshot.h"
 
 enum { CONTENT_BYTES_FEW = 1 << 20 /* for a failpoint */, CONTENT_SMALL = 4096 };
 
@@ -137,9 +138,13 @@ int content_load_at(struct fs *fs, const struct inode *in, int64_t rev, uid_t ui
     return c ? content_loaded(c, store_content(fs->reader, rev, in->ino, &c->bytes, attr), uid, attr, out) : QE_NOMEM;
 }
 
-int content_load_deleted(struct fs *fs, const struct inode *in, uid_t uid, struct content **out, struct store_attr *attr)
+int64_t content_last_rev(struct fs *fs, uint64_t ino)
 {
-    const int64_t at = content_deleted_at(fs, in->ino, attr);
+    struct store_attr attr;
+    int64_t at;
 
-    return at ? content_load_at(fs, in, at, uid, out, attr) : QE_NOENT;
+    store_snapshot_begin(fs->reader);
+    if (store_getattr(fs->reader, STORE_HEAD, ino, &attr) == QE_NOENT && !store_last_seen(fs->reader, ino, &at))
+        return at;
+    return STORE_HEAD;
 }

@@ -28,8 +28,9 @@ int content_load(struct fs *fs, struct inode *in, uid_t uid, struct content **ou
 int content_edited(const struct content *base, const struct edits *edits, uid_t uid, struct content **out);
 /* The content at a revision. */
 int content_load_at(struct fs *fs, const struct inode *in, int64_t rev, uid_t uid, struct content **out, struct store_attr *attr);
-/* The last content of a file that was deleted. QE_NOENT: the store does not keep it any more. */
-int content_load_deleted(struct fs *fs, const struct inode *in, uid_t uid, struct content **out, struct store_attr *attr);
+/* The revision at which to read a file: STORE_HEAD, or its last one if it was deleted after the
+ * kernel had found its name. It begins the answer's snapshot, in which the result stays true. */
+int64_t content_last_rev(struct fs *fs, uint64_t ino);
 /* A revision at which a deleted file was still there, and its attributes then, with nlink 0. 0:
  * that is not kept. */
 int64_t content_deleted_at(struct fs *fs, uint64_t ino, struct store_attr *attr);

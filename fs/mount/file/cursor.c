@@ -100,17 +100,16 @@ void cursor_drop_edits(struct handle *h)
 int cursor_load(struct handle *h)
 {
     struct store_attr attr;
+    int64_t at;
     int err;
 
     if (h->readable)
         err = content_load(h->fs, h->in, h->uid, &h->cursor.base, &attr);
     else
         err = store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr);
-    if (err == QE_NOENT && h->readable) /* deleted after the kernel had found its name: it can be
-                                           opened, as on any disk */
-        err = content_load_deleted(h->fs, h->in, h->uid, &h->cursor.base, &attr);
-    else if (err == QE_NOENT)
-        err = content_deleted_at(h->fs, h->in->ino, &attr) ? 0 : QE_NOENT;
+    /* A file that was deleted after the kernel had found its name can be opened, as on any disk. */
+    if (err == QE_NOENT && (at = content_deleted_at(h->fs, h->in->ino, &attr)))
+        err = h->readable ? content_load_at(h->fs, h->in, at, h->uid, &h->cursor.base, &attr) : 0;
     if (err)
         return err;
     h->size = h->cursor.size = attr.size;

@@ -5,9 +5,13 @@
  * brings a lease, so the requests behind it pass at once. README.md lists who never waits.
  *
  * A reader has no lease. There a plain read passes at once if the store is at most `reads-behind`
- * old (replica_recent), and a strict request always waits. */
+ * old (replica_recent), and a strict request always waits.
+ *
+ * Behind the gate an answer reads one snapshot, which ends with its request or its `settle` at the
+ * latest. Frequent answers end it before they reply, since the caller may take our processor. */
 #include "fs/mount/fresh/gate.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -84,8 +88,15 @@ static void open_by_old_names(fuse_req_t req, struct read *r)
     fuse_reply_err(req, ESTALE);
 }
 
+/* A LOOKUP shows a single row, and so does the GETATTR of a file that is not open. Control files
+ * choose their revisions by replica_glance, which may be ahead of a snapshot. */
 static void answer(fuse_req_t req, struct read *r)
 {
+    struct store_reader *reader = fs_of(req)->reader;
+
+    assert(!store_snapshot_is_open(reader)); /* it could be older than the check of freshness */
+    if (r->kind != READ_LOOKUP && r->kind != READ_GETATTR && !fs_is_control(r->node))
+        store_snapshot_begin(reader);
     switch (r->kind) {
     case READ_LOOKUP: lookup_answer(req, r->node, r->name, !r->only_rights); break;
     case READ_GETATTR: fence_pass(req, r->node, r->only_rights ? answer_rights : answer_getattr); break;
@@ -99,6 +110,7 @@ static void answer(fuse_req_t req, struct read *r)
     case READ_SIZE: seek_answer(req, r->node, &r->fi); break;
     case READ_CONTENT: file_read(req, r->node, r->size, r->off, &r->fi); break;
     }
+    store_snapshot_end(reader);
 }
 
 /* ---- By a lease ---- */

@@ -1,5 +1,6 @@
 #include "fs/mount/fresh/grant.h"
 
+#include <assert.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/stat.h>
@@ -104,10 +105,13 @@ double grant_attributes(struct fs *fs, fuse_ino_t node)
     struct kept_place place = {.reached = replica_reached(fs->replica)};
     struct store_attr attr;
 
-    if (in)
-        in->seen = true;
-    if (!in || store_getattr(fs->reader, STORE_HEAD, node, &attr) ||
-        !may_keep_attributes(fs, in, &attr) || !keys_of_name(fs, node, &place.name))
+    if (!in)
+        return replay_directory_s(fs, node);
+    in->seen = true;
+    assert(!store_snapshot_is_open(fs->reader)); /* it could be older than `reached` */
+    store_snapshot_begin(fs->reader);
+    if (store_getattr(fs->reader, STORE_HEAD, node, &attr) || !may_keep_attributes(fs, in, &attr) ||
+        !keys_of_name(fs, node, &place.name))
         return replay_directory_s(fs, node);
     find_top(fs, node, &place);
     return kept_add_attributes(fs, &place, node) ? s : replay_directory_s(fs, node);

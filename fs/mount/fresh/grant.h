@@ -11,7 +11,7 @@ int grant_open(struct fs *fs); /* sets fs->keeps when the member has started; re
  * replica_reached said before the store was read. */
 struct name_timeouts grant_name(struct fs *fs, uint64_t reached, fuse_ino_t parent,
                                 const char *name, const struct store_attr *attr);
-/* The seconds for the answer to a GETATTR, which has to read the store after this call. */
+/* The seconds for the answer to a GETATTR, whose snapshot this call may begin. */
 double grant_attributes(struct fs *fs, fuse_ino_t node);
 /* Ends old grants. Returns in how many ms it wants to be called again, or -1. */
 int grant_tick(struct fs *fs);

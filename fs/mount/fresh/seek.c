@@ -23,12 +23,16 @@ struct seek {
 static void on_size_given(void *data, int error)
 {
     struct seek *seek = data;
+    struct fs *fs = fs_of(seek->req);
 
     (void)error; /* the answer itself is right, and the kernel usually takes it */
-    if (fs_of(seek->req)->stage == FS_STOPPED)
+    if (fs->stage == FS_STOPPED) {
         fuse_reply_err(seek->req, fs_errno(QE_SHUTDOWN));
-    else
+    } else {
+        store_snapshot_begin(fs->reader);
         attr_get_open(seek->req, seek->node, &seek->fi);
+        store_snapshot_end(fs->reader);
+    }
     free(seek);
 }
 
@@ -57,5 +61,6 @@ void seek_answer(fuse_req_t req, fuse_ino_t node, const struct fuse_file_info *f
         return;
     }
     *seek = (struct seek){req, node, *fi};
+    store_snapshot_end(fs->reader);
     replay_size(fs, node, WORKER_WAIT_MS, on_size_given, seek);
 }

@@ -87,13 +87,22 @@ static const struct handle *attr_writer(struct inode *in, struct asker who, cons
     return asked ? NULL : asker_writer(in, who);
 }
 
+/* Open files take their content from the version whose size is told. */
+static void attr_begin_snapshot(struct fs *fs, const struct inode *in)
+{
+    if (in && handle_first(in))
+        store_snapshot_begin(fs->reader);
+}
+
 /* `fd`: what /proc has told of the descriptor by which the thread asks. */
 static int attr_told_by(struct fs *fs, fuse_ino_t node, pid_t tid, int fd, const struct handle *asked, struct store_attr *out)
 {
     struct inode *in = inode_find(fs, node);
     const struct asker who = asker_of(fs, in, tid, fd);
-    int err = attr_of(fs, node, tid, out);
+    int err;
 
+    attr_begin_snapshot(fs, in);
+    err = attr_of(fs, node, tid, out);
     asker_forget(fs, tid);
     if (err || !in || !handle_first(in) || creation_is_private(fs, in))
         return err;
@@ -167,6 +176,7 @@ static void attr_reply(fuse_req_t req, fuse_ino_t node, int fd, const struct han
     if (err == QE_NOENT && content_deleted_at(fs, inode_ino(fs, node), &attr))
         err = 0; /* the kernel found its name before it was deleted: there are attributes, as on any disk */
     if (err) {
+        store_snapshot_end(fs->reader);
         /* After ESTALE the kernel looks the name up again, which may have a new file. */
         fuse_reply_err(req, err == QE_NOENT && store_ino_kind(node) != STORE_DIR ? ESTALE : fs_errno(err));
         return;
@@ -175,6 +185,7 @@ static void attr_reply(fuse_req_t req, fuse_ino_t node, int fd, const struct han
     if (attr_for_kernel(fs, in, inode_ino(fs, node), shown ? SIZE_FOR_KERNEL : SIZE_FOR_SEEK, &kernel) && shown)
         kernel_drop_attributes(fs, node); /* the kernel hands this answer to the program, and keeps nothing of it */
     view_stat(shown ? &attr : &kernel, in && !in->lease ? handle_number(in, tid) : attr.ino, &st);
+    store_snapshot_end(fs->reader);
     fuse_reply_attr(req, &st, keep_s);
 }
 
@@ -220,6 +231,7 @@ void attr_get(fuse_req_t req, fuse_ino_t node, double keep_s)
     struct inode *in = inode_find(fs_of(req), node);
     struct attr_later *l;
 
+    attr_begin_snapshot(fs_of(req), in);
     if (!in || !locked_before_size(in, fuse_req_ctx(req)->pid, NULL)) {
         attr_get_now(req, node, keep_s);
         return;
@@ -250,7 +262,7 @@ bool attr_is_gone(struct fs *fs, uint64_t ino)
 {
     struct store_attr attr;
 
-    return store_getattr(fs->reader, STORE_HEAD, ino, &attr) == QE_NOENT && content_deleted_at(fs, ino, &attr);
+    return content_deleted_at(fs, ino, &attr) != 0;
 }
 
 /* A SETATTR whose command is on its way. */
@@ -414,8 +426,10 @@ void attr_set(fuse_req_t req, fuse_ino_t node, struct stat *attr, int valid, str
     int64_t truncate_to = -1;
     struct store_op op;
     bool by_command = false;
-    int err = valid & FUSE_SET_ATTR_SIZE ? attr_truncate(fs, in, &h, fuse_req_ctx(req)->pid, attr->st_size, &by_command) : 0;
+    int err;
 
+    store_snapshot_begin(fs->reader);
+    err = valid & FUSE_SET_ATTR_SIZE ? attr_truncate(fs, in, &h, fuse_req_ctx(req)->pid, attr->st_size, &by_command) : 0;
     attr_op(in ? in->ino : node, attr, valid, &op);
     if (by_command)
         truncate_to = attr->st_size;

@@ -86,6 +86,7 @@ static void go_on(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t 
     else if (err == QE_STALE && fs->stage != FS_STOPPED && attr_is_gone(fs, c->set.ino))
         err = 0;
     if (req && !err) {
+        store_snapshot_begin(fs->reader);
         decide(req, c);
         return;
     }

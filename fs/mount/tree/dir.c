@@ -1,6 +1,7 @@
 /* Listings of directories. opendir(3) reads all names of one moment, rewinddir(3) reads them
  * again. */
 #include <dirent.h>
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -69,9 +70,7 @@ static int dir_list(struct fs *fs, struct dir *d, pid_t tid)
     buf_clear(&d->names);
     buf_clear(&d->list);
     d->err = 0;
-    err = store_read_begin(fs->reader, NULL);
-    if (err)
-        return err;
+    assert(store_snapshot_is_open(fs->reader));
     err = store_getattr(fs->reader, STORE_HEAD, d->node, &attr);
     d->parent = !err && attr.parent ? attr.parent : d->node;
     d->mtime_ns = err ? 0 : attr.mtime_ns;
@@ -84,7 +83,6 @@ static int dir_list(struct fs *fs, struct dir *d, pid_t tid)
         dir_add(d, ".quorum", 7, FS_CONTROL_ROOT);
     if (!err)
         dir_add_pending(fs, d, tid); /* at the same revision, or a name that comes now is in neither part */
-    store_read_end(fs->reader);
     d->fresh = true;
     err = err ? err : d->err;
     if (!err && d->names.cap + d->list.cap > d->counted)

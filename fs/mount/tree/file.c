@@ -238,6 +238,7 @@ static void file_create_existing(fuse_req_t req, uint64_t node, struct fuse_file
     struct store_attr attr;
     struct handle *h;
 
+    store_snapshot_begin(fs->reader);
     if (!err)
         err = in ? file_open_handle(fs, in, fi->flags, fuse_req_ctx(req), mine, &h) : QE_NOMEM;
     if (!err) {
@@ -263,7 +264,6 @@ static void file_settle_exclusive(struct fs *fs, fuse_req_t req, int err, int64_
     fs->left_ns = clock_boottime_ns();
     free(fi);
 }
-
 
 static void file_create_exclusive(fuse_req_t req, struct store_op *op, const struct fuse_file_info *fi)
 {
@@ -376,11 +376,13 @@ void file_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mod
     uint64_t node;
     int err = file_create_check(fs, fuse_req_ctx(req), parent, name);
 
+    store_snapshot_begin(fs->reader);
     if (!err)
         err = file_create_look(req, op.parent, name, fi->flags, &node);
     if (!err && file_is_shared(fs, node, fi->flags) && !came_back(fs, tid) && file_send_back(fs, tid))
         err = QE_STALE;
     if (!err) {
+        (void)FAILPOINT("fs.create.found");
         file_create_existing(req, node, fi, false);
         return;
     }
@@ -455,6 +457,7 @@ static struct handle *file_pager(struct handle *mapper, bool writes)
     return writer ? writer : order_last_writer(mapper, mapper->tgid);
 }
 
+/* It has no snapshot: the store has to be read after pages_mapped, or a change could be missed. */
 static int file_read_page(struct handle *mapper, size_t size, off_t off, const void **data, size_t *len)
 {
     struct handle *h = file_pager(mapper, false);
@@ -474,8 +477,10 @@ static int file_read_page(struct handle *mapper, size_t size, off_t off, const v
 static int file_read_bytes(struct handle *used, pid_t tid, size_t size, off_t off, const void **data, size_t *len)
 {
     struct handle *h = order_content(used->in, used, tid);
-    int err = file_may_read(h);
+    int err;
 
+    store_snapshot_begin(h->fs->reader);
+    err = file_may_read(h);
     if (cursor_begins_again(used, off))
         kept_take_attributes(used->fs, used->in->node);
     cursor_take_offer(h, tid, size);
@@ -492,6 +497,7 @@ void file_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct f
                                     : file_read_bytes(file_handle(fi), fuse_req_ctx(req)->pid, size, off, &data, &len);
 
     (void)node;
+    store_snapshot_end(fs_of(req)->reader);
     noted_file(file_handle(fi));
     if (err)
         fuse_reply_err(req, fs_errno(err));

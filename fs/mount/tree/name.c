@@ -413,12 +413,8 @@ void name_readlink(fuse_req_t req, fuse_ino_t node)
     struct fs *fs = fs_of(req);
     struct buf target = {0};
     const uint64_t ino = inode_ino(fs, node);
-    struct store_attr attr;
-    int64_t at;
-    int err = store_content(fs->reader, STORE_HEAD, ino, &target, NULL);
+    const int err = store_content(fs->reader, content_last_rev(fs, ino), ino, &target, NULL);
 
-    if (err == QE_NOENT && (at = content_deleted_at(fs, ino, &attr))) /* it was replaced after the kernel had found its name */
-        err = store_content(fs->reader, at, ino, &target, NULL);
     if (err)
         fuse_reply_err(req, fs_errno(err));
     else

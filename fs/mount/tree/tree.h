@@ -9,6 +9,7 @@
 #include "fs/mount/file/inode.h"
 #include "fs/mount/fs.h"
 #include "fs/service/names.h"
+#include "store/snapshot.h"
 
 /* ---- name.c: names ---- */
 

@@ -99,38 +99,11 @@ int xattrs_readable(const char *name)
     return strncmp(name, "user.", 5) ? QE_NOTSUP : 0;
 }
 
-static int xattrs_read(struct fs *fs, int64_t at, uint64_t ino, const char *name, struct buf *value)
-{
-    int err;
-
-    if (!xattrs_is_fact(name))
-        return store_getxattr(fs->reader, at, ino, name, strlen(name), value);
-    err = store_read_begin(fs->reader, NULL); /* all facts are of one version */
-    if (!err)
-        err = fact_get(fs, at, ino, name + strlen(XATTRS_FACTS), value);
-    store_read_end(fs->reader);
-    return err;
-}
-
-/* At STORE_HEAD, these two also answer for a file that was deleted since its name was found. */
 static int xattrs_load(struct fs *fs, int64_t at, uint64_t ino, const char *name, struct buf *value)
 {
-    struct store_attr attr;
-    const int err = xattrs_read(fs, at, ino, name, value);
-
-    if (err == QE_NOENT && at == STORE_HEAD && (at = content_deleted_at(fs, ino, &attr)))
-        return xattrs_read(fs, at, ino, name, value);
-    return err;
-}
-
-static int xattrs_load_names(struct fs *fs, int64_t at, uint64_t ino, struct buf *names)
-{
-    struct store_attr attr;
-    const int err = store_listxattr(fs->reader, at, ino, names);
-
-    if (err == QE_NOENT && at == STORE_HEAD && (at = content_deleted_at(fs, ino, &attr)))
-        return store_listxattr(fs->reader, at, ino, names);
-    return err;
+    if (xattrs_is_fact(name))
+        return fact_get(fs, at, ino, name + strlen(XATTRS_FACTS), value);
+    return store_getxattr(fs->reader, at, ino, name, strlen(name), value);
 }
 
 void xattrs_get_at(fuse_req_t req, int64_t at, uint64_t ino, const char *name, size_t size)
@@ -147,7 +120,7 @@ void xattrs_get_at(fuse_req_t req, int64_t at, uint64_t ino, const char *name, s
 void xattrs_list_at(fuse_req_t req, int64_t at, uint64_t ino, size_t size)
 {
     struct buf names = {0};
-    int err = xattrs_load_names(fs_of(req), at, ino, &names);
+    int err = store_listxattr(fs_of(req)->reader, at, ino, &names);
 
     xattrs_reply(req, &names, size, err);
     buf_fini(&names);
@@ -168,7 +141,7 @@ void xattrs_get(fuse_req_t req, fuse_ino_t node, const char *name, size_t size)
         x = creation_xattr(in->creation, name);
         err = x ? buf_append(&value, x->value.data, x->value.len) : QE_NODATA;
     } else if (!err) {
-        err = xattrs_load(fs, STORE_HEAD, inode_ino(fs, node), name, &value);
+        err = xattrs_load(fs, content_last_rev(fs, inode_ino(fs, node)), inode_ino(fs, node), name, &value);
     }
     xattrs_reply(req, &value, size, err);
     buf_fini(&value);
@@ -188,7 +161,7 @@ void xattrs_list(fuse_req_t req, fuse_ino_t node, size_t size)
                 err = buf_append(&names, "", 1);
         }
     } else {
-        err = xattrs_load_names(fs, STORE_HEAD, inode_ino(fs, node), &names);
+        err = store_listxattr(fs->reader, content_last_rev(fs, inode_ino(fs, node)), inode_ino(fs, node), &names);
     }
     xattrs_reply(req, &names, size, err);
     buf_fini(&names);

@@ -31,6 +31,7 @@
 #include "fs/mount/host/proc.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
+#include "store/snapshot.h"
 
 enum { LOOK_AGAIN_MS = 100 };
 
@@ -280,6 +281,7 @@ static void pending_settle(struct pending *p)
     pending_free(p);
     if (call.settle)
         call.settle(fs, req, err, rev, ino, call.data);
+    store_snapshot_end(fs->reader);
 }
 
 /* In LOOK_AGAIN_MS, if it is not set already. */
@@ -354,6 +356,7 @@ void pending_drain(struct fs *fs)
     struct pending_queue *q = fs->pending;
     struct pending *p;
 
+    assert(!store_snapshot_is_open(fs->reader));
     while (atomic_load(&q->has_done) && atomic_exchange(&q->has_done, false)) {
         pthread_mutex_lock(&q->lock);
         p = q->done;

@@ -244,8 +244,10 @@ static int open_check(fuse_req_t req, const struct inode *in, const struct fuse_
 static void open_now(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
     struct inode *in = inode_find(fs_of(req), node);
-    int err = in && in->lease ? open_check(req, in, fi) : QE_STALE;
+    int err;
 
+    store_snapshot_begin(fs_of(req)->reader);
+    err = in && in->lease ? open_check(req, in, fi) : QE_STALE;
     if (err)
         fuse_reply_err(req, fs_errno(err));
     else
@@ -420,6 +422,7 @@ static void keys_create(fuse_req_t req, fuse_ino_t parent, const char *name, mod
     struct creation *c;
     int err = key_of(fs, parent, &dir) ? check_lease(req, dir.lease) : QE_STALE;
 
+    store_snapshot_begin(fs->reader);
     if (!err)
         err = file_create_check(fs, fuse_req_ctx(req), dir.ino, name);
     if (!err && !(err = create_look(req, &dir, name, fi->flags, &attr))) {
