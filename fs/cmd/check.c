@@ -48,7 +48,10 @@ static int check_directory(const char *dir, struct buf *why)
     progress_end(&r.progress);
     buf_fini(&r.last);
     if (err == QE_CORRUPT)
-        buf_printf(why, "\"%s\" is damaged: the report names what was found", dir);
+        buf_printf(why,
+                   "\"%s\" is damaged: the report names what was found; use another copy, or see "
+                   "\"Damage\" in quorumfs-daemon(7)",
+                   dir);
     else if (err == QE_FORMAT)
         buf_printf(why,
                    "\"%s\" was made by another version of quorumfs, so check it with that version; "

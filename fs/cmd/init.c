@@ -351,7 +351,7 @@ static int look_at_options(struct fs_options *o, struct member_list *l, struct b
         return OPTS_EXIT_USAGE;
     }
     if (closed && (*o->cluster_list || *o->join)) {
-        buf_printf(why, "--closed is for the first member of a cluster: the others join it with a join token");
+        buf_printf(why, "--closed, which turns TLS on or off, is for the first member of a cluster: the others join it with a join token");
         return OPTS_EXIT_USAGE;
     }
     status = *o->join ? look_at_join(o, why) : 0;

@@ -44,7 +44,7 @@ static int take_member(struct member_list *l, char *item, struct buf *why)
         *--end = 0;
     eq = strchr(item, '=');
     if (l->n == REPLICA_VOTERS_MAX) {
-        buf_printf(why, "--cluster names more than %d members: further ones join later with init --join, as standbys", REPLICA_VOTERS_MAX);
+        buf_printf(why, "--cluster names more than %d members: further ones join later with quorumfs join, as standbys", REPLICA_VOTERS_MAX);
         return QE_INVAL;
     }
     if (eq) {

@@ -311,7 +311,7 @@ static void members_cb(void *data)
     if (!err)
         loop_members_changed(r);
     else if (!awaits_copy(r, err))
-        member_fail(r, "cannot read the table of members: %s", qfs_strerror(err));
+        member_fail(r, "cannot read the list of members from the database: %s", qfs_strerror(err));
 }
 
 /* The row of one reader has come or gone. Id 0: any may have. */
@@ -325,7 +325,7 @@ static void fleet_cb(void *data, uint32_t id)
     if (!err)
         loop_members_changed(r);
     else if (!awaits_copy(r, err))
-        member_fail(r, "cannot read the table of readers: %s", qfs_strerror(err));
+        member_fail(r, "cannot read the list of readers from the database: %s", qfs_strerror(err));
 }
 
 static void pause_ms(long ms)

@@ -160,7 +160,8 @@ static void check_log(struct report *r, struct buf *why)
             check_segment(r, &files[i]);
     free(files);
     if (r->log_term > r->meta_term) {
-        say(r, "the log has term %" PRIu64 ", but raft/metadata1 and raft/metadata2 know only %" PRIu64, r->log_term, r->meta_term);
+        say(r, "the log has term %" PRIu64 ", but raft/metadata1 and raft/metadata2 know only %" PRIu64 ", so they are outdated "
+               "or damaged", r->log_term, r->meta_term);
         r->damaged = true;
     }
 }
@@ -224,7 +225,8 @@ static void check_fit(struct report *r, const struct store_summary *s)
         fits = false;
     }
     if (p->term > r->meta_term) {
-        say(r, "the database has term %" PRIu64 ", but raft/metadata1 and raft/metadata2 know only %" PRIu64, p->term, r->meta_term);
+        say(r, "the database has term %" PRIu64 ", but raft/metadata1 and raft/metadata2 know only %" PRIu64 ", so they are "
+               "outdated or damaged", p->term, r->meta_term);
         fits = false;
     }
     if (fits)

@@ -68,7 +68,7 @@ bool high_water_is_outdated(const struct high_water *w, uint32_t id, uint64_t te
     if (last >= had && term >= known->term)
         return false;
     snprintf(text, size,
-             "member %" PRIu32 " is at %s %" PRIu64 ", but was seen at %" PRIu64
+             "member %" PRIu32 " is at %s %" PRIu64 ", but had already reached %" PRIu64
              ": its data directory is an old copy, or has lost writes",
              id, last < had ? "log index" : "term", last < had ? last : term,
              last < had ? had : known->term);

@@ -40,7 +40,7 @@ static int open_both(struct dir *d, struct buf *why)
         return QE_IO;
     }
     if (pin_is_taken(d)) {
-        buf_printf(why, "\"%s\" was replaced while the member started", d->path);
+        buf_printf(why, "\"%s\" was replaced while the member started: start it again", d->path);
         return QE_IO;
     }
     return 0;

@@ -230,12 +230,12 @@ static int read_log(struct reading *r, const char *copy)
         err = refuse(r->why, "the log in \"%s\" begins at index %" PRIu64 ", but the database has applied %" PRIu64 " only: what lies between is missing",
                      r->raft, first, r->pos.applied);
     else if (marker.index == r->pos.applied && marker.term != r->pos.term && marker.index > 0)
-        err = refuse(r->why, "the log in \"%s\" was cut at index %" PRIu64 " of term %" PRIu64 ", but the database has applied that of term %" PRIu64
-                     ": they do not belong together", r->raft, marker.index, marker.term, r->pos.term);
+        err = refuse(r->why, "the log in \"%s\" begins after index %" PRIu64 " of term %" PRIu64 ", but the database has applied "
+                             "that index in term %" PRIu64 ": they do not belong together", r->raft, marker.index, marker.term, r->pos.term);
     if (!err)
         err = read_segments(r, copy, files + begin, n - begin);
     if (!err && marker.index > r->end && marker.index > r->pos.applied)
-        err = refuse(r->why, "the log in \"%s\" was cut at index %" PRIu64 ", but the database has applied %" PRIu64 " only: what lies between is missing",
+        err = refuse(r->why, "the log in \"%s\" begins after index %" PRIu64 ", but the database has applied %" PRIu64 " only: what lies between is missing",
                      r->raft, marker.index, r->pos.applied);
     if (!err && r->end < r->pos.applied && marker.index < r->pos.applied && r->pos.installed_at != r->pos.applied)
         err = refuse(r->why, "the log in \"%s\" ends at index %" PRIu64 ", but the database has applied %" PRIu64 ": a part of "

@@ -86,7 +86,7 @@ int starts_read(struct starts *s, const struct dir *d, struct buf *why)
         return err == QE_RANGE ? QE_CORRUPT : err;
     }
     if (s->unfit[0]) {
-        buf_printf(why, "\"%s\" must not be served any more: %s; remove this member from the cluster, and join with an empty directory", d->path,
+        buf_printf(why, "\"%s\" must not be used any more: %s; remove this member from the cluster, and join with an empty directory", d->path,
                    s->unfit);
         return QE_STALE;
     }

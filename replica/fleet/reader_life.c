@@ -84,7 +84,7 @@ static void find_warning(struct replica *r, int64_t now_ns, char *out, size_t si
     else if (n->stream == RELAY_COPIES && r->install.wants_bytes)
         snprintf(out, size,
                  "this reader is far behind, and its disk has no space for a copy of the database: "
-                 "%" PRId64 "M",
+                 "it needs %" PRId64 "M",
                  (r->install.wants_bytes >> 20) + 1);
     else if (n->stream == RELAY_COPIES)
         snprintf(out, size, "this reader is far behind: it fetches the database of a member");

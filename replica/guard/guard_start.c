@@ -76,14 +76,16 @@ static int check_beginning(struct guard *g)
     const bool begins_well = g->log.n ? g->log.list[0].type == RAFT_CHANGE : g->may_be_empty;
 
     if (!g->marker.at.index && !begins_well) {
-        buf_printf(&g->why, "the log in \"raft\" does not begin with a configuration; " DIR_REMEDY);
+        buf_printf(&g->why,
+                   "the log in \"raft\" does not begin with a list of members; " DIR_REMEDY);
         return RAFT_CORRUPT;
     }
     if (g->store.applied >= g->marker.at.index || g->awaits_store)
         return 0;
     buf_printf(&g->why,
-               "the database is at log index %" PRIu64 ", but the log in \"raft\" was cut at %llu: "
-               "the database is older than the log and what lies between is lost; " DIR_REMEDY,
+               "the database is at log index %" PRIu64
+               ", but the log in \"raft\" begins after %llu: the database is older than the log "
+               "and what lies between is lost; " DIR_REMEDY,
                g->store.applied, g->marker.at.index);
     return RAFT_CORRUPT;
 }

@@ -106,7 +106,7 @@ static void on_frame(void *data, struct frame *f)
     else if (w->refusal == PEER_REFUSED_REMOVED)
         end(data, REPLICA_FIT_NOT, "it says that this reader was removed");
     else if (w->refusal == PEER_REFUSED_KEY)
-        on_down(data, "it does not know this reader by its key");
+        on_down(data, "it does not recognise the key of this reader");
     else
         end(data, REPLICA_FIT_WELL, "it knows this reader");
     qfs__welcome__free_unpacked(w, NULL);

@@ -329,7 +329,7 @@ void peer__complain(struct peers *p, const char *fmt, ...)
     vsnprintf(text, sizeof text, fmt, ap);
     va_end(ap);
     if (p->suppressed)
-        log_warn("peer", "%s (%u such lines were left out)", text, p->suppressed);
+        log_warn("peer", "%s (%u similar log lines were left out)", text, p->suppressed);
     else
         log_warn("peer", "%s", text);
     p->suppressed = 0;

@@ -293,14 +293,15 @@ static void refuse(struct token_server *ts, struct connection *conn, int err, co
             "a path of the token has more than 100,000 names, or 32M of them, or one of more than "
             "4095 bytes";
     else if (err == QE_NOSPC)
-        text = "its followers have more than 2,000,000 different names, or 256M of them";
+        text = "the followers of this member copy more than 2,000,000 different names, or 256M of "
+               "them";
     else if (err != QE_PERM)
         text = qfs_strerror(err);
     if (err == QE_NOENT || err == QE_ACCES)
         text = "";
     token_server_complain(ts, "the token \"%.64s\" is refused: %s", name,
                           err == QE_NOENT   ? "it is not known, has expired, or has another key"
-                          : err == QE_ACCES ? "it asks for a path outside its scope"
+                          : err == QE_ACCES ? "it asks for a path outside the token's paths"
                                             : text);
     connection_refuse(ts, conn,
                       err == QE_NOENT   ? QFP__REFUSAL__CAUSE__UNKNOWN_LINE

@@ -50,8 +50,8 @@ static void finish(struct token_server *ts, struct put *put, int err)
                           "the token has 2,000 announcements already, which is the limit");
     else if (conn && err == QE_RANGE)
         connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER,
-                          "earlier announcements have left more than 10,000 directories, or 2M of "
-                          "their paths: remove the empty ones");
+                          "earlier runs of quorumfs announce have left more than 10,000 "
+                          "directories, or 2M of their paths: remove the empty ones");
     else if (conn && err)
         connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER, qfs_strerror(err));
     else if (conn)

@@ -347,7 +347,7 @@ bool vfs_tell_wrong_page(sqlite3 *db, char *text, int size)
     if (!f || !f->wrong_page)
         return false;
     if (f->wrong_page < 0)
-        snprintf(text, (size_t)size, "a page of its WAL is not what was written");
+        snprintf(text, (size_t)size, "a page of its write-ahead log is not what was written");
     else
         snprintf(text, (size_t)size, "page %" PRId64 " is not what was written", f->wrong_page);
     f->wrong_page = 0;

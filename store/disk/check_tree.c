@@ -15,7 +15,7 @@ static void check_one(struct check *k, const struct node *n)
     bool root = n->ino == STORE_ROOT_INO;
 
     if (store_ino_kind(n->ino) > STORE_SYMLINK || (!root && ((int64_t)(n->ino >> 2) >= st->next_ino || n->ino >> 2 == 0)))
-        check_damage(k, "inode %" PRIu64 " has a number that was never given out", n->ino);
+        check_damage(k, "inode %" PRIu64 " has a number that was never allocated", n->ino);
     if (n->mode & ~07777u || n->create_rev < 1 || n->create_rev > rev_of(n->seq) || n->version < 1 || rev_of(n->seq) > st->rev || n->vseq > n->seq ||
         n->born > st->rev || n->size < 0 || n->size > INT32_MAX || n->ord < 1)
         check_damage(k, "inode %" PRIu64 " has invalid attributes", n->ino);

@@ -192,9 +192,10 @@ bool gap_skip_compacted(struct subscription *s)
     }
     if (checksum != s->checksum)
         return false;
-    client_warn("revisions %" PRId64 " to %" PRId64 " were compacted before they were read; the "
-                "watch goes on, since \"%s\" is as it was before them",
-                s->at + 1, oldest, *subscription_path(s) ? subscription_path(s) : ".");
+    client_warn(
+        "revisions %" PRId64 " to %" PRId64
+        " were compacted before they were read; the watch goes on, since \"%s\" is unchanged",
+        s->at + 1, oldest, *subscription_path(s) ? subscription_path(s) : ".");
     s->at = s->head = oldest;
     buf_clear(s->c->why);
     return true;

@@ -222,7 +222,8 @@ static bool prepare_new_subscription(struct waiter *w)
                oldest <= (w->needed ? w->needed : s->at)) {
         return false;
     }
-    client_warn("a state that has lasted only for a moment may be missed: %s", buf_cstr(c->why));
+    client_warn("the wait goes on, but may have missed a short-lived state of the path: %s",
+                buf_cstr(c->why));
     buf_clear(c->why);
     c->outage = 0;
     c->reason = NULL;

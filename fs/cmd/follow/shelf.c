@@ -137,10 +137,9 @@ static const char *move_last_shelf(struct client *c, int dir, const char *state,
     error = rename(last, place) ? errno : 0;
     if (!error || lstat(client_format(c, "%s/" SHELF_BACK, last), &st))
         return NULL;
-    client_warn(
-        "\"%s\" is needed to undo an interrupted switch, and cannot be moved to \"%s\" (%s): "
-        "keep it until the follower's next start",
-        last, place, strerror(error));
+    client_warn("\"%s\" is needed to undo an interrupted switch to a new revision, and cannot be "
+                "moved to \"%s\" (%s): keep it until the follower's next start",
+                last, place, strerror(error));
     return client_format(c, "%s", last);
 }
 

@@ -57,7 +57,7 @@ static bool replace(struct mirror *m, const char *name, const char *target)
 
     if (fstatat(m->fd, target, &st, AT_SYMLINK_NOFOLLOW) || put_link(m, name, target))
         return false;
-    client_warn("\"%s/%s\" was edited here, and is replaced", m->dir, name);
+    client_warn("\"%s/%s\" was edited here, and is replaced by the tree's version", m->dir, name);
     return true;
 }
 

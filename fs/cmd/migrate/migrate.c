@@ -242,8 +242,9 @@ static int catch_up(struct move *m, bool compares)
             m->c,
             "%s compacts faster than its keys can be read; compact it less often during the move",
             m->old.side);
-    return client_fail(m->c, "%zu keys differ again and again: somebody writes to the new cluster",
-                       n_mended);
+    return client_fail(
+        m->c, "%zu keys keep differing after each copy: somebody writes to the new cluster",
+        n_mended);
 }
 
 static volatile sig_atomic_t stop;

@@ -169,7 +169,8 @@ static void lookup_done(struct api_job *job)
     struct group_lookup *lookup = API_OWNER(job, struct group_lookup, job);
 
     if (!set_groups(lookup->client, lookup->groups.gid, lookup->groups.list, lookup->groups.n))
-        api_complain(lookup->server, "user %u gets no groups: out of memory",
+        api_complain(lookup->server,
+                     "the client with uid %u is served without its groups: out of memory",
                      lookup->client->is.uid);
     lookup->client->incomplete = false;
     lookup->server->review_calls(lookup->server->wire);

@@ -143,8 +143,8 @@ void heir_changed(struct fs *fs, const struct store_change *changes, size_t n)
         return;
     if (!all || all->n)
         log_warn("mount",
-                 "out of memory: bind mounts of files that revision %lld has replaced "
-                 "keep their old content",
+                 "out of memory: bind mounts of files that revision %lld has replaced keep their "
+                 "old content, so mount them again",
                  (long long)changes[n - 1].rev);
     free(all);
 }

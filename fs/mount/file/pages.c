@@ -103,7 +103,7 @@ void pages_mapped(struct fs *fs, struct inode *in)
         m->nodes[m->n++] = in->node;
     pthread_mutex_unlock(&c->lock);
     if (err)
-        log_warn("mount", "out of memory: a mapping of inode %llu will not show what other members write", (unsigned long long)in->ino);
+        log_warn("mount", "out of memory: a memory mapping of inode %llu will not show what other members write", (unsigned long long)in->ino);
 }
 
 void pages_unmapped(struct fs *fs, const struct inode *in)

@@ -59,7 +59,8 @@ void replay__find_heirs(struct replay *r, const struct replay_mail *list)
 
     for (const struct replay_mail *m = list; m && m->rev <= r->resumed; m = m->next) {
         if (ARRAY_RESERVE(changes, cap, n + 1)) {
-            log_warn("replay", "out of memory: bind mounts of files may keep their old content");
+            log_warn("replay", "out of memory: bind mounts of files may keep their old content, so "
+                               "mount them again");
             break;
         }
         changes[n++] = (struct store_change){.rev = m->rev,
