@@ -124,6 +124,10 @@ if(QFS_SANITIZE)
     target_compile_options(qfs_flags INTERFACE ${sanitize} -fno-sanitize-recover=all
         "$<$<C_COMPILER_ID:GNU>:-Wno-format-truncation;-Wno-maybe-uninitialized>")
     target_link_options(qfs_flags INTERFACE ${sanitize})
+    # The thread sanitizer ignores fences. Ours order writes for other processes, which it does not see.
+    if(QFS_SANITIZE STREQUAL "thread")
+        target_compile_options(qfs_flags INTERFACE "$<$<C_COMPILER_ID:GNU>:-Wno-tsan>")
+    endif()
 endif()
 
 add_subdirectory(store)
