@@ -5,4 +5,11 @@ if(TARGET quorumfs)
     endforeach()
     # Its members have the timeouts of the shipped unit, which are not meant for a starved machine.
     set_tests_properties(jobs/events PROPERTIES RUN_SERIAL ON)
+    # Once more with a random pause after each read of the store.
+    if(QFS_FAILPOINTS)
+        foreach(subject events whole)
+            qfs_bats_test(jobs/${subject}-jitter ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats jobs 3600 LONG QFS_TEST_FAILPOINTS=store.read=jitter:300)
+        endforeach()
+        set_tests_properties(jobs/events-jitter PROPERTIES RUN_SERIAL ON)
+    endif()
 endif()
