@@ -252,13 +252,13 @@ bool store_snapshot_is_open(const struct store_reader *r)
     return r && r->in_snapshot;
 }
 
-void reader_check_version(struct store_reader *r, int64_t at, uint64_t ino, int err,
+void reader_check_version(struct store_reader *r, uint64_t ino, int err,
                           const struct store_attr *attr)
 {
 #ifdef QFS_FAILPOINTS
     struct seen_version now = {.ino = ino};
 
-    if (!r->in_snapshot || at != STORE_HEAD || (err && err != QE_NOENT))
+    if (!r->in_snapshot || (err && err != QE_NOENT))
         return;
     if (!err) {
         now.mod_rev = attr->mod_rev;
@@ -273,7 +273,7 @@ void reader_check_version(struct store_reader *r, int64_t at, uint64_t ino, int 
     if (r->n_seen < SEEN_MAX)
         r->seen[r->n_seen++] = now;
 #else
-    (void)r, (void)at, (void)ino, (void)err, (void)attr;
+    (void)r, (void)ino, (void)err, (void)attr;
 #endif
 }
 

@@ -33,8 +33,8 @@ int reader_open_at(struct store_reader *r, int64_t *at);
 int reader_open(struct store_reader *r); /* at the newest revision */
 void reader_close_at(struct store_reader *r);
 /* With failpoints, asserts that a snapshot shows only one version of the inode. `err` and `attr`
- * are the result of a read at the revision `at`. */
-void reader_check_version(struct store_reader *r, int64_t at, uint64_t ino, int err, const struct store_attr *attr);
+ * are the result of a read at STORE_HEAD. */
+void reader_check_version(struct store_reader *r, uint64_t ino, int err, const struct store_attr *attr);
 void reader_tell_damage(struct store_reader *r, enum store_damage damage);
 
 #endif

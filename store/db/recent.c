@@ -7,6 +7,7 @@
 #include <xxhash.h>
 
 #include "store/base/err.h"
+#include "store/internal.h"
 
 enum { NAMES_PER_INODE = 8 }; /* so that few names share a place */
 
@@ -94,7 +95,17 @@ bool recent_lookup(const struct recent *r, const struct recent_stamps *s, uint64
            recent_attr(r, s, in->attr.ino, out);
 }
 
-void recent_keep_attr(struct recent *r, uint64_t note, const struct store_attr *attr)
+void recent_content(const struct recent *r, uint64_t ino, struct content_at *out)
+{
+    const struct recent_inode *in = &r->inodes[place_of(ino, r->places)];
+
+    assert(in->attr.ino == ino);
+    *out = (struct content_at){
+        .seq = in->seq, .vseq = in->attr.content, .size = in->attr.size, .chash = in->chash};
+}
+
+void recent_keep_attr(struct recent *r, uint64_t note, const struct store_attr *attr,
+                      const struct content_at *where)
 {
     struct recent_inode *in = &r->inodes[place_of(attr->ino, r->places)];
 
@@ -102,6 +113,8 @@ void recent_keep_attr(struct recent *r, uint64_t note, const struct store_attr *
         in->len = 0;
     in->note = note;
     in->attr = *attr;
+    in->seq = where->seq;
+    in->chash = where->chash;
 }
 
 void recent_keep_name(struct recent *r, uint64_t note, struct store_bytes name, uint64_t ino)

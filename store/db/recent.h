@@ -21,6 +21,8 @@ enum {
     RECENT_NAME_MAX = 79, /* longer names are read each time */
 };
 
+struct content_at;
+
 struct recent_stamps { /* the writer's; any thread reads them */
     _Atomic uint64_t committed;
     _Atomic uint64_t of[RECENT_STAMPS]; /* inodes that share a place are only read again in vain */
@@ -32,6 +34,8 @@ void recent_committed(struct recent_stamps *s);              /* after each COMMI
 struct recent_inode {
     uint64_t note; /* of `attr` */
     struct store_attr attr;
+    int64_t seq; /* these two complete its struct content_at */
+    uint64_t chash;
     uint64_t name_note;
     uint8_t len; /* of `name`; 0: it is not remembered */
     uint8_t name[RECENT_NAME_MAX];
@@ -54,10 +58,13 @@ bool recent_attr(const struct recent *r, const struct recent_stamps *s, uint64_t
                  struct store_attr *out);
 bool recent_lookup(const struct recent *r, const struct recent_stamps *s, uint64_t parent,
                    struct store_bytes name, struct store_attr *out);
+/* Where the content is, of an inode that recent_attr has just found. */
+void recent_content(const struct recent *r, uint64_t ino, struct content_at *out);
 
 /* `note`: what `committed` was before the transaction began that has read this. */
-void recent_keep_attr(struct recent *r, uint64_t note, const struct store_attr *attr);
-/* The name of the inode whose attributes were kept last. They have its parent. */
+void recent_keep_attr(struct recent *r, uint64_t note, const struct store_attr *attr,
+                      const struct content_at *where);
+/* The name of the inode whose attributes were kept or found last. They have its parent. */
 void recent_keep_name(struct recent *r, uint64_t note, struct store_bytes name, uint64_t ino);
 
 #endif

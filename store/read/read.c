@@ -22,9 +22,24 @@ static bool may_remember(struct store_reader *r, int64_t at)
 /* Ends a read that needed no query. */
 static int remembered(struct store_reader *r, const struct store_attr *attr)
 {
-    reader_check_version(r, STORE_HEAD, attr->ino, 0, attr);
+    reader_check_version(r, attr->ino, 0, attr);
     (void)FAILPOINT("store.read");
     return 0;
+}
+
+/* attr_at, without a query if the row has not changed since it was read. */
+static int read_inode(struct store_reader *r, int64_t at, uint64_t ino, struct store_attr *attr, struct content_at *where)
+{
+    int err = 0;
+
+    if (at != STORE_HEAD)
+        return attr_at(&r->conn, at, ino, attr, where);
+    if (recent_attr(&r->recent, &r->store->stamps, ino, attr))
+        recent_content(&r->recent, ino, where);
+    else if (!(err = attr_at(&r->conn, at, ino, attr, where)))
+        recent_keep_attr(&r->recent, r->note, attr, where);
+    reader_check_version(r, ino, err, attr);
+    return err;
 }
 
 /* A directory's times and links go on in its node row without a version: as of a revision it
@@ -33,11 +48,8 @@ static int attr_as_of(struct store_reader *r, int64_t asked, int64_t at, uint64_
 {
     struct store_attr attr;
     struct content_at where;
-    int err = attr_at(&r->conn, store_ino_kind(ino) == STORE_DIR ? asked : at, ino, &attr, &where);
+    int err = read_inode(r, store_ino_kind(ino) == STORE_DIR ? asked : at, ino, &attr, &where);
 
-    reader_check_version(r, asked, ino, err, &attr);
-    if (!err && asked == STORE_HEAD)
-        recent_keep_attr(&r->recent, r->note, &attr);
     if (!err)
         *out = attr;
     return err;
@@ -115,8 +127,7 @@ int store_content(struct store_reader *r, int64_t at, uint64_t ino, struct buf *
 
     if (err)
         return err;
-    err = attr_at(&r->conn, at, ino, &a, &where);
-    reader_check_version(r, at, ino, err, &a);
+    err = read_inode(r, at, ino, &a, &where);
     if (!err && store_ino_kind(ino) == STORE_DIR)
         err = QE_ISDIR;
     if (!err)

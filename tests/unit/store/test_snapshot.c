@@ -110,6 +110,21 @@ static void it_costs_one_statement_and_none_without_a_read(void **state)
     assert_int_equal(steps, 1);
 }
 
+static void an_unchanged_inode_is_not_queried_again(void **state)
+{
+    struct kit *k = *state;
+    const uint64_t f = make(k, "f");
+
+    assert_int_equal(kit_add(k, f, "2"), 0);
+    assert_int_equal(size_of(k, f), 2);
+    steps = 0;
+    store_snapshot_begin(k->r);
+    assert_int_equal(kit_lookup(k, STORE_HEAD, ROOT, "f"), f);
+    kit_assert_content(k, STORE_HEAD, f, "12");
+    store_snapshot_end(k->r);
+    assert_int_equal(steps, 3); /* the transaction, the name and the content */
+}
+
 static void a_failpoint_follows_each_read(void **state)
 {
     struct kit *k = *state;
@@ -143,6 +158,7 @@ int main(void)
         KIT_TEST(the_first_read_fixes_it_even_if_that_is_remembered),
         KIT_TEST(it_outlasts_an_inner_transaction_and_a_compaction),
         KIT_TEST(it_costs_one_statement_and_none_without_a_read),
+        KIT_TEST(an_unchanged_inode_is_not_queried_again),
         KIT_TEST(a_failpoint_follows_each_read),
         KIT_TEST(two_versions_of_an_inode_fail_an_assertion),
     };
