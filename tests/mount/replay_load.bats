@@ -170,3 +170,49 @@ load ../lib/replay
     grep -q $'1\td\tATTRIB,ISDIR' "$S/events"
     ! grep -q same "$S/events" || false
 }
+
+# ---- Many own commits ---------------------------------------------------------------------------------------------------------------
+
+is_queued() { [ "$(inject queued)" = "$1" ]; }
+nobody_has_open() { [ -z "$(find /proc/[0-9]*/fd -lname "*/$1" 2>/dev/null)" ]; }
+
+# write_and_queue FILE...: their events stay in the queue, as if their next commits were under way.
+write_and_queue() {
+    local file
+    remote hold
+    for file; do echo v >"$T/$file"; done
+    remote "$(printf 'lock %s\n' "$@")"
+    remote go
+    wait_until 20 is_queued $#
+}
+
+@test "a worker walks once to a directory in which many own commits wait to be told" {
+    local deep=a/b/c/d/own$$ files before requests
+    files=("$deep"/f{1..100})
+    mkdir -p $deep
+    record "$S/events" "$T/$deep"
+    cd "$S" # each new shell would ask for its working directory
+    write_and_queue "${files[@]}"
+    remote hold
+    remote "$(printf 'unlock %s\n' "${files[@]}")"
+    before=$(metric requests_total)
+    remote go
+    own_told
+    requests=$(($(metric requests_total) - before))
+    # An event takes 3 requests, and a walk 12 more.
+    ((requests < 6 * ${#files[@]})) || fail "$requests requests for ${#files[@]} events"
+    recorded
+    same "files with IN_MODIFY behind the close" "$(awk '$3 == "CLOSE_WRITE" { closed[$2] = 1 }
+        $3 == "MODIFY" && closed[$2] { print $2 }' "$S/events" | sort -u | wc -l)" ${#files[@]}
+    wait_until 10 nobody_has_open $deep
+}
+
+@test "a file whose next commit is under way delays no other event of its directory" {
+    record "$S/events" "$T"
+    write_and_queue busy
+    remote 'put other v'
+    wait_until 20 is_queued 1
+    recorded
+    remote 'unlock busy'
+    grep -q $'other\tCLOSE_WRITE' "$S/events"
+}

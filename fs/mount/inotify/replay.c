@@ -639,6 +639,8 @@ static void look(struct replay *r)
     replay_drain(r->fs);
     if (r->queue.ready || r->sizes)
         replay__dispatch(r);
+    else
+        replay__crew_rest(r);
     if (r->queue.n == 0)
         read_again(r);
     replay__stock(r);

@@ -415,6 +415,20 @@ static bool goes_on(struct replay *r, const struct replay_frame *f)
     return next && l->item == f->item && next->parent == f->dir && next->kind != REPLAY_RENAME && next->kind != REPLAY_EXCHANGE;
 }
 
+/* Whether so many own commits are ready that this worker will get another one, which is likely to be
+ * in the same directory. They have no parent, and so are not in the directory's line. There a file
+ * whose next commit is under way would delay all other events of the directory. */
+static bool own_commits_follow(const struct replay *r, const struct replay_frame *f)
+{
+    int n = 0;
+
+    if (!f->dir || f->item->parent)
+        return false;
+    for (const struct replay_item *next = r->queue.ready; next && !next->parent && n < CREW_MAX; next = next->next_ready)
+        n++;
+    return n == CREW_MAX;
+}
+
 void replay__plan_series(struct replay *r, const struct replay_frame *f, struct buf *order, uint64_t *kept)
 {
     struct replayer_order o;
@@ -422,7 +436,7 @@ void replay__plan_series(struct replay *r, const struct replay_frame *f, struct 
     assert(order->len > sizeof o);
     memcpy(&o, order->data, sizeof o);
     o.same = f->dir && f->dir == *kept;
-    o.keep = goes_on(r, f);
+    o.keep = goes_on(r, f) || own_commits_follow(r, f);
     *kept = o.keep ? f->dir : 0;
     memcpy(order->data, &o, sizeof o);
 }

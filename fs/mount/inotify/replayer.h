@@ -40,7 +40,7 @@ struct replayer_order {
     uint32_t empty;          /* the new content is empty */
     uint32_t is_dir;         /* what is renamed is a directory */
     uint32_t same;           /* DIR is the directory that the order before has left open */
-    uint32_t keep;           /* leave DIR open: the next order is for it, and comes at once */
+    uint32_t keep;           /* leave DIR open: the next order is likely to be for it, and comes at once */
     uint32_t major, minor;   /* device of our mount: what else may be mounted there is left alone */
 };
 
