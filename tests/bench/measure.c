@@ -75,21 +75,39 @@ static double own_seconds(int who)
            (double)(r.ru_utime.tv_usec + r.ru_stime.tv_usec) / 1e6;
 }
 
+/* Adds the time of a process and of its descendants, such as the replayer's processes. A daemon
+ * forks those from its first thread. Returns false if there is no such process. */
+static bool add_process_seconds(pid_t pid, double *sum)
+{
+    char path[64], child[16];
+    struct timespec t;
+    clockid_t clock;
+    FILE *children;
+
+    if (pid <= 0 || clock_getcpuclockid(pid, &clock) || clock_gettime(clock, &t))
+        return false;
+    *sum += (double)t.tv_sec + (double)t.tv_nsec / 1e9;
+    snprintf(path, sizeof path, "/proc/%d/task/%d/children", pid, pid);
+    children = fopen(path, "re");
+    if (!children)
+        return false;
+    while (fscanf(children, "%15s", child) == 1)
+        add_process_seconds((pid_t)strtol(child, NULL, 10), sum); /* it may have just ended */
+    fclose(children);
+    return true;
+}
+
 static double server_seconds(void)
 {
     double sum = 0;
 
     for (char *next = getenv("BENCH_PIDS"); next && *next; next += *next == ',') {
         const char *pid = next;
-        struct timespec t;
-        clockid_t clock;
 
-        if (clock_getcpuclockid((pid_t)strtol(pid, &next, 10), &clock) || next == pid ||
-            clock_gettime(clock, &t)) {
-            fprintf(stderr, "BENCH_PIDS: there is no process at \"%s\"\n", pid);
+        if (!add_process_seconds((pid_t)strtol(pid, &next, 10), &sum)) {
+            fprintf(stderr, "BENCH_PIDS: cannot read the process at \"%s\" in /proc\n", pid);
             exit(1);
         }
-        sum += (double)t.tv_sec + (double)t.tv_nsec / 1e9;
     }
     return sum;
 }

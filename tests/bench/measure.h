@@ -17,7 +17,7 @@ struct times {
 
 struct cpu {            /* seconds so far */
     double self;        /* this process, and the children that it has waited for */
-    double servers;     /* the processes in $BENCH_PIDS, which commas separate */
+    double servers;     /* the processes in $BENCH_PIDS (PID,PID,...), and their descendants */
     double busy, total; /* the whole machine */
 };
 

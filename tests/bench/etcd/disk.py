@@ -3,12 +3,14 @@
 
 import argparse
 import contextlib
+import ctypes
 import os
 import statistics
 import subprocess
 import sys
 import tempfile
 import threading
+import time
 from pathlib import Path
 from typing import Iterator, NamedTuple, Optional
 from unittest.mock import patch
@@ -32,11 +34,13 @@ class Place(NamedTuple):
 
 
 def cpu_ns(pid: int) -> int:
-    """Of a process with its descendants."""
-    total = 0
+    """Of a process with its descendants. Its clock also counts threads that have ended."""
+    clock = ctypes.c_int()
+    if ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)):
+        raise ProcessLookupError(f"there is no process {pid}")
+    total = time.clock_gettime_ns(clock.value)
     for task in Path(f"/proc/{pid}/task").iterdir():
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            total += int((task / "schedstat").read_text().split()[0])
+        with contextlib.suppress(OSError):  # the thread or its child has just ended
             total += sum(cpu_ns(int(child)) for child in (task / "children").read_text().split())
     return total
 
