@@ -332,7 +332,7 @@ load remedies
     one_member
     published
     rm conf/b
-    says 1 'this would remove 1, such as "conf/b", and --max-delete allows 0' \
+    says 1 'this would remove 1 of the files, such as "conf/b", and --max-delete allows 0' \
         quorumfs publish conf "$M1/conf" --max-delete 0
     quorumfs publish conf "$M1/conf" --max-delete 1
 
