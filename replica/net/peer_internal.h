@@ -14,6 +14,8 @@ enum {
     PEER_REFUSED_MS = 5000,       /* when the other side does not want us: nothing will change soon */
     PEER_SOON_MS = 300,           /* after a refusal that concerns only one process */
     PEER_PING_MS = 1000,
+    /* TCP doubles its pauses: after its try at about 3 s, the next comes only at 6 s. A new connection is faster. */
+    PEER_UNACKNOWLEDGED_MS = 3000,
     PEER_WAITING_MAX = 16,        /* messages that wait for a connection which is being made */
     PEER_COMPLAINTS_MAX = 20,     /* log lines about strangers at a time */
     PEER_COMPLAINT_MS = 3000,     /* after which one more is allowed */

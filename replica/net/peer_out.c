@@ -158,6 +158,7 @@ static void be_welcome(struct peer *peer)
     peer->deadline_ms = peer__now_ms(p) + PEER_PING_MS;
     peer->said[0] = '\0';
     peer->was_up = true;
+    wire_set_timeout(link_wire(peer->link), PEER_UNACKNOWLEDGED_MS);
     log_info("peer", "connected to member %" PRIu32 " at \"%s\"", peer->id, peer->address);
     peer__arm(p);
     peer__flush(peer, 0);

@@ -139,11 +139,11 @@ static int open_tcp(struct wire *c)
     return 0;
 }
 
-static void set_timeout(struct wire *c, unsigned ms)
+void wire_set_timeout(const struct wire *c, unsigned ms)
 {
     uv_os_fd_t fd;
 
-    if (uv_fileno((uv_handle_t *)&c->tcp, &fd) == 0)
+    if (uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0)
         setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms);
 }
 
@@ -153,7 +153,7 @@ static void tune(struct wire *c)
 {
     uv_tcp_nodelay(&c->tcp, 1);
     uv_tcp_keepalive(&c->tcp, 1, KEEPALIVE_S);
-    set_timeout(c, USER_TIMEOUT_MS);
+    wire_set_timeout(c, USER_TIMEOUT_MS);
 }
 
 int wire_accept(uv_stream_t *server, struct wire **out)
@@ -455,7 +455,7 @@ static void try_next(struct wire *c)
         if (rv)
             attempt_failed(c, rv);
         else if (c->next < c->n_addresses)
-            set_timeout(c, ATTEMPT_MS);
+            wire_set_timeout(c, ATTEMPT_MS);
         return;
     }
     go_down(c, c->error[0] ? c->error : "it has no address");

@@ -45,6 +45,8 @@ void wire_close(struct wire *c, void (*closed)(void *data), void *data);
 
 const struct tls *wire_tls(const struct wire *c); /* NULL: in the clear */
 void wire_prefer_ip4(struct wire *c);    /* right after wire_connect: a name is tried by IPv4 first */
+/* Once it is up: what was sent and is not acknowledged for so long breaks the connection. */
+void wire_set_timeout(const struct wire *c, unsigned ms);
 bool wire_refused(const struct wire *c); /* it went down because the other machine is there and nobody listens */
 bool wire_was_made(const struct wire *c); /* somebody listened there, whatever came of it */
 void wire_peer_text(const struct wire *c, char *out, size_t size); /* the other end's address */
