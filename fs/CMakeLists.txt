@@ -330,6 +330,8 @@ add_library(qfs_fs STATIC
     mount/linger/linger.c
     mount/linger/raw.c
     mount/linger/revive.c
+    mount/linger/writer_record.c
+    mount/linger/writers.c
     mount/linger/unfinished.c
     mount/mount.c
     mount/ops.c

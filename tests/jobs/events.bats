@@ -66,11 +66,19 @@ handovers() {
     done
 }
 
+hold_slow_job() { # hold_slow_job N: it has written, and keeps its file open until OUT/slow goes
+    rm -f "$OUT"/slow.*.open
+    touch "$OUT/slow"
+    wait_until 30 test -e "$OUT/slow.$1.open"
+}
+
 restart_daemon() { # restart_daemon N HUP|KILL
     [ "$2" = HUP ] || echo >>"$OUT/crash.$1"
+    hold_slow_job "$1"
     on "$1" away "$2"
     change_quiet_file "$1"
     on "$1" back
+    rm "$OUT/slow"
     within 60 "$QUORUMFS" status "$QFS_ROOT/m$1" --wait >/dev/null
     jobs_go_on
 }
@@ -83,20 +91,18 @@ restarts() { # restarts HUP|KILL
 }
 
 # cuts COUNT SECONDS: of the leader and of a follower, by turns. One close comes when the member knows
-# that it has no leader.
+# that it has no leader. Some cuts are a little longer, so that they end just after a retry of TCP.
 cuts() {
     local i n writer
     for ((i = 0; i < $1; i++)); do
         if ((i % 2)); then n=$(a_follower); else n=$(wait_leader); fi
-        rm -f "$OUT"/slow.*.open
-        touch "$OUT/slow"
-        wait_until 30 test -e "$OUT/slow.$n.open"
+        hold_slow_job "$n"
         unplug "$n"
         change_quiet_file "$n" 3>&- &
         writer=$!
         nap 2.5
         rm "$OUT/slow"
-        nap "$(($2 - 3)).5"
+        nap "$(($2 - 3)).$((5 + i % 5))"
         plug "$n"
         wait "$writer"
         wait_all_follow

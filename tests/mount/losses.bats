@@ -6,6 +6,7 @@ load ../lib/linger
 setup_file() {
     root_file
     export QUORUMFS_FAILPOINTS="fs.commit.fail=while:$QFS_ROOT/fail,store.commit=hold:$QFS_ROOT/hold"
+    QUORUMFS_FAILPOINTS+=,fs.writers.full=error # so a clean restart loses writes, too
     daemon_start && allow_restarts
     allow_log 'writes to .* are dropped|commit of .* failed'
 }
@@ -91,6 +92,7 @@ each_call_fails_once() { # HOW ERROR
 
 @test "sync also reports a write through a lease that a restart has dropped" {
     local signal lease=$MNT/.quorum/leases/lost
+    needs_failpoints
     mkdir "$lease"
     echo 1h >"$lease/ttl"
     for signal in KILL HUP; do
@@ -104,6 +106,7 @@ each_call_fails_once() { # HOW ERROR
 
 # bats test_tags=slow
 @test "a mark outlasts restarts, and is not made twice" {
+    needs_failpoints
     A open 3 "$T/f" wt
     A write 3 new
     restart HUP

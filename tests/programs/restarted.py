@@ -3,8 +3,8 @@
     restarted.py SEED PROGRAMS DIRECTORY
 
 It mounts a member of $QUORUMFS in DIRECTORY. Each call has the result of the reference, or it
-fails with ESTALE on a file that had uncommitted writes at a restart. The program then ends, and
-must leave what a killed one may leave.
+fails with ESTALE on a file that had uncommitted writes at a crash. A clean restart may lose only
+those of a mapped or deleted file. The program then ends, and must leave what a killed one may leave.
 """
 
 import contextlib
@@ -32,6 +32,7 @@ class Restarted(Program):
         self.killed = True  # so it only reads its mappings
         self.written: set[File | None] = set()  # since their last fsync
         self.emptied: set[File | None] = set()  # O_TRUNC on an empty file outlasts an fsync
+        self.mapped: set[File | None] = set()
         self.lost: set[File | None] = set()
 
     def file_of(self, words: tuple[object, ...]) -> File | None:
@@ -42,8 +43,11 @@ class Restarted(Program):
     def restart(self) -> None:
         how = self.chance.choice([signal.SIGHUP, signal.SIGKILL])
         self.log.append(f"restart by {how.name}")
+        at_risk = self.written | self.emptied
+        if how == signal.SIGHUP:
+            at_risk &= self.mapped
         for opened in self.fds.values():
-            if opened.file in self.written | self.emptied or opened.file not in self.names.values():
+            if opened.file in at_risk or opened.file not in self.names.values():
                 self.lost.add(opened.file)
         self.member.restart(how)
 
@@ -69,6 +73,8 @@ class Restarted(Program):
             self.written.add(file)
         elif words[0] == "fsync":
             self.written.discard(file)
+        elif words[0] == "mmap":
+            self.mapped.add(file)
 
     def open(self, fd: int) -> None:
         known = len(self.files)

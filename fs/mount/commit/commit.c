@@ -679,8 +679,8 @@ void commit_log_lost(struct fs *fs)
             if (!draft_is_dirty(&h->draft))
                 continue;
             dropped_path(fs, in, &path);
-            log_warn("commit", "uncommitted changes to \"%s\" by uid %u pid %d are lost: the member stops", buf_cstr(&path), h->uid,
-                     (int)h->tgid);
+            log_line(h->is_saved ? LOG_LEVEL_INFO : LOG_LEVEL_WARN, "commit", "uncommitted changes to \"%s\" by uid %u pid %d are %s",
+                     buf_cstr(&path), h->uid, (int)h->tgid, h->is_saved ? "kept for the daemon that takes over the mount" : "lost: the member stops");
             buf_fini(&path);
         }
     }

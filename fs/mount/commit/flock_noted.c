@@ -25,7 +25,8 @@ void flock__note(struct file_lock *l, enum note_kind kind)
                                   .pid = l->pid,
                                   .whole = l->whole,
                                   .exclusive = l->exclusive,
-                                  .replaces = kind == NOTE_REQUEST && l->covers};
+                                  .replaces = kind == NOTE_REQUEST && l->covers,
+                                  .granted_ns = l->granted_ns};
     note_publish(n, kind);
 }
 
@@ -85,6 +86,7 @@ int flock_revive(struct fs *fs, struct note *n)
                             .end = noted->last,
                             .pid = want.pid,
                             .uid = want.uid,
+                            .granted_ns = noted->granted_ns,
                             .lock = lock,
                             .note = n};
     flock__list(l, flock__inode(h));

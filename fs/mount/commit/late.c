@@ -369,6 +369,11 @@ int late_tick(struct fs *fs, late_fail_cb fail)
     return late->first ? WAITER_TICK_MS : -1;
 }
 
+bool late_none(const struct fs *fs)
+{
+    return !fs->late->first;
+}
+
 int late_open(struct fs *fs)
 {
     fs->late = calloc(1, sizeof *fs->late);

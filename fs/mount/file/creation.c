@@ -52,6 +52,22 @@ struct creation *creation_new(struct fs *fs, struct inode *in, uint64_t parent, 
     return c;
 }
 
+struct creation *creation_restore(struct fs *fs, struct inode *in, struct creation *saved)
+{
+    struct creation *c = creation_new(fs, in, saved->parent, saved->name);
+
+    if (!c)
+        return NULL;
+    saved->in = in;
+    saved->name_len = c->name_len;
+    saved->name_hash = c->name_hash;
+    saved->prev = c->prev;
+    saved->next = c->next;
+    *c = *saved;
+    *saved = (struct creation){0};
+    return c;
+}
+
 void creation_send(struct inode *in)
 {
     creation_become(in, CREATION_SENT);
@@ -87,13 +103,18 @@ static void xattr_free(struct store_xattr *x)
     free((void *)x->value.data);
 }
 
-void creation_free(struct fs *fs, struct creation *c)
+void creation_fini(struct creation *c)
 {
     for (size_t i = 0; i < c->n_xattrs; i++)
         xattr_free(&c->xattrs[i]);
     free(c->xattrs);
     edits_fini(&c->edits);
     perm_fini(&c->who);
+}
+
+void creation_free(struct fs *fs, struct creation *c)
+{
+    creation_fini(c);
     DL_DELETE(fs->inodes->creations, c);
     c->in->creation = NULL;
     free(c);

@@ -53,6 +53,8 @@ struct creation { /* of an inode that is LOCAL or SENT */
 
 /* NULL: out of memory. `in` is new. */
 struct creation *creation_new(struct fs *fs, struct inode *in, uint64_t parent, const char *name);
+/* The same for a file that the last daemon had in the making. Takes what `saved` owns. */
+struct creation *creation_restore(struct fs *fs, struct inode *in, struct creation *saved);
 /* The first commit begins, with the edits that were moved to creation->edits. */
 void creation_send(struct inode *in);
 /* The name is bound to inode `ino` of the store. It is another one if somebody else took the name
@@ -62,6 +64,7 @@ void creation_stored(struct fs *fs, struct inode *in, uint64_t ino);
 void creation_end(struct fs *fs, struct inode *in, int err);
 void creation_found(struct inode *in); /* nothing happens unless the inode is GONE */
 void creation_free(struct fs *fs, struct creation *c); /* for inode.c: the inode is freed */
+void creation_fini(struct creation *c);                /* frees only what it owns */
 
 /* ---- Questions about an inode. NULL, an inode that the kernel does not know, is no file in the
  * making. ---- */

@@ -256,6 +256,17 @@ int draft_write(struct handle *h, const void *data, size_t size, off_t off, bool
     return 0;
 }
 
+int draft_restore(struct handle *h, struct draft *saved)
+{
+    assert(h->draft.state == DRAFT_EMPTY && !saved->in_flight && !saved->counted);
+    h->draft = *saved;
+    saved->edits = (struct edits){0};
+    h->size = edits_size(&h->draft.edits, h->cursor.size);
+    dirty_note(h);
+    h->draft.dirty_ns = saved->dirty_ns;
+    return h->draft.edits.n ? cursor_make_room(h, h->size) : 0;
+}
+
 void draft_attr(const struct handle *h, struct store_attr *attr)
 {
     const struct draft *d = &h->draft;

@@ -113,6 +113,8 @@ int draft_write(struct handle *h, const void *data, size_t size, off_t off, bool
 int draft_truncate(struct handle *h, int64_t size);
 /* After both: unless the caller is root, the file loses setuid and setgid, whoever opened it. */
 void draft_written_by(struct handle *h, uid_t uid);
+/* A new open file goes on with the draft of the last daemon. Takes the edits of `saved`. */
+int draft_restore(struct handle *h, struct draft *saved);
 /* Puts its size and times into `attr`. */
 void draft_attr(const struct handle *h, struct store_attr *attr);
 

@@ -14,6 +14,7 @@ struct handle {
     struct handle *prev, *next; /* of the inode */
     size_t refs; /* one until the commit of RELEASE is settled; one for each commit or request */
     struct note *note; /* noted.h; or NULL */
+    bool is_saved;     /* the next daemon gets its draft: linger/writers.h */
 
     /* The open call. */
     bool readable, writable, append;

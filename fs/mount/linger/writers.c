@@ -1,0 +1,197 @@
+#include "fs/mount/linger/writers.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "fs/mount/commit/late.h"
+#include "fs/mount/file/holder.h"
+#include "fs/mount/file/pages.h"
+#include "fs/mount/linger/writer_record.h"
+#include "store/base/failpoint.h"
+
+/* ---- The daemon that leaves ---- */
+
+/* The kernel's pages may differ from what a record can describe. */
+static bool shares_pages(const struct handle *h)
+{
+    return h->draft.has_pages || h->draft.is_in_pages || h->lost_pages ||
+           pages_are_writable(h->in) || (h->in->mapped && h->in->creation);
+}
+
+static bool can_be_saved(const struct handle *h)
+{
+    if (!h->writable || !h->note || h->released || h->draft.error || h->lock_lost)
+        return false;
+    return !h->draft.in_flight && !creation_is_sent(h->in) && !creation_is_gone(h->in) &&
+           !shares_pages(h);
+}
+
+static uint64_t fh_of(const struct handle *h)
+{
+    return h->note ? (uint64_t)(h->note - h->fs->notebook->notes) : 0;
+}
+
+/* The result borrows from `h`. */
+static struct writer_record record_of(const struct handle *h)
+{
+    const struct file_lock *lock = holder_lock_of(h);
+    struct writer_record r = {.fh = fh_of(h),
+                              .holder_fh = lock ? fh_of(lock->h) : 0,
+                              .ino = h->in->ino,
+                              .lease = h->in->lease,
+                              .opened_ns = h->opened_ns,
+                              .own_trunc = h->own_trunc,
+                              .apart = h->apart,
+                              .makes = h->makes,
+                              .flushed = h->flushed,
+                              .left = h->left,
+                              .draft = h->draft};
+
+    if (h->in->creation)
+        r.creation = *h->in->creation;
+    if (h->key_name)
+        r.key = *h->key_name;
+    return r;
+}
+
+/* Writes the record behind its length at `*end`, and moves that on. False: out of memory. */
+static bool append_record(const struct handle *h, int fd, off_t *end)
+{
+    struct writer_record r = record_of(h);
+    struct buf bytes = {0};
+    const bool is_encoded = !writer_record_encode(&r, &bytes) && !FAILPOINT("fs.writers.full");
+    const uint64_t len = bytes.len;
+    const bool is_written = is_encoded && pwrite(fd, &len, sizeof len, *end) == sizeof len &&
+                            pwrite(fd, bytes.data, len, *end + (off_t)sizeof len) == (ssize_t)len;
+
+    if (is_written)
+        *end += (off_t)(sizeof len + len);
+    buf_fini(&bytes);
+    return is_written;
+}
+
+/* The oldest open file comes first, so that the next daemon lists them in the same order. */
+static void save_writers_of(struct inode *in, int fd, off_t *end)
+{
+    struct handle *h = in->handles;
+
+    do {
+        h = h->prev;
+        h->is_saved = can_be_saved(h) && append_record(h, fd, end);
+    } while (h != in->handles);
+}
+
+/* A request that is left unanswered fails. If that is a write, the content has a gap. */
+void writers_save(struct fs *fs, int fd)
+{
+    struct notebook *book = fs->notebook;
+    off_t end = sizeof *book;
+
+    if (!pending_none(fs) || !late_none(fs))
+        return;
+    for (struct inode *in = fs->inodes->by_node; in; in = in->hh.next)
+        if (in->handles)
+            save_writers_of(in, fd, &end);
+    book->writers.version = WRITER_RECORD_VERSION;
+    book->writers.end = (uint64_t)end;
+    atomic_thread_fence(memory_order_release);
+    book->writers.generation = book->generation + 1;
+}
+
+/* ---- The next daemon ---- */
+
+/* Writes that were made under a lock must not be committed after its end. */
+static bool may_go_on(struct notebook *book, const struct writer_record *r, const struct note *n)
+{
+    const struct note *holder = note_of(book, r->holder_fh);
+
+    if (!n || n->kind != NOTE_FILE || n->file.was_refused || n->is_lost)
+        return false;
+    return !holder || (!holder->is_lost && !holder->closed_by);
+}
+
+/* Takes from the record what it needs. */
+static int restore_handle(struct handle *h, struct writer_record *r, const struct note *n)
+{
+    h->opened_ns = r->opened_ns;
+    h->own_trunc = r->own_trunc;
+    h->apart = r->apart;
+    h->makes = r->makes;
+    h->flushed = r->flushed;
+    h->left = r->left;
+    h->fs->n_lines = MAX(h->fs->n_lines, r->draft.line);
+    if (r->lease) {
+        h->key_name = malloc(sizeof *h->key_name);
+        if (!h->key_name)
+            return QE_NOMEM;
+        *h->key_name = r->key;
+        r->key.opener = (struct perm){0};
+    }
+    if (r->creation.parent && !h->in->creation && !creation_restore(h->fs, h->in, &r->creation))
+        return QE_NOMEM;
+    if (!h->in->creation && cursor_revive(h, n))
+        return QE_STALE;
+    return draft_restore(h, &r->draft);
+}
+
+static int restore_writer(struct fs *fs, struct writer_record *r, writers_open_cb open_file)
+{
+    struct note *n = note_of(fs->notebook, r->fh);
+    struct inode *in;
+    struct handle *h;
+
+    if (!may_go_on(fs->notebook, r, n))
+        return 0;
+    in = r->lease ? inode_add(fs, n->node) : inode_find(fs, n->node);
+    if (in && r->lease) { /* such a node has no note */
+        in->lease = r->lease;
+        in->ino = r->ino;
+    }
+    h = in ? open_file(fs, in, n) : NULL;
+    if (!h)
+        return in ? QE_NOMEM : 0;
+    if (restore_handle(h, r, n)) {
+        n->bits &= ~(uint32_t)NOTE_ONLY_TRUNC;
+        draft_refuse(h, QE_STALE, false);
+    }
+    return 0;
+}
+
+static int read_record(int fd, off_t *at, struct writer_record *out)
+{
+    struct buf bytes = {0};
+    uint64_t len = 0;
+    int err = pread(fd, &len, sizeof len, *at) == sizeof len ? buf_resize(&bytes, len) : QE_IO;
+
+    *at += (off_t)sizeof len;
+    if (!err && pread(fd, bytes.data, len, *at) != (ssize_t)len)
+        err = QE_IO;
+    *at += (off_t)len;
+    if (!err)
+        err = writer_record_decode(&bytes, out);
+    buf_fini(&bytes);
+    return err;
+}
+
+void writers_restore(struct fs *fs, int fd, writers_open_cb open_file)
+{
+    const struct notebook *book = fs->notebook;
+    const bool is_usable = book->writers.generation == book->generation &&
+                           book->writers.version == WRITER_RECORD_VERSION;
+    int err = 0;
+
+    for (off_t at = sizeof *book; is_usable && !err && (uint64_t)at < book->writers.end;) {
+        struct writer_record r = {0};
+
+        err = read_record(fd, &at, &r);
+        if (!err)
+            err = restore_writer(fs, &r, open_file);
+        writer_record_fini(&r);
+    }
+    if (err)
+        log_warn("linger", "cannot take over the uncommitted writes of the last daemon: %s",
+                 qfs_strerror(err));
+    if (ftruncate(fd, sizeof *book))
+        log_warn("linger", "cannot free the memory that held uncommitted writes over the restart");
+}
