@@ -76,6 +76,7 @@ may_drop() { allow_log 'dropped: the member has restarted'; }
     A open 4 "$leases/new/$keys/g" wct
     A write 4 up
     restart HUP
+    same size "$(stat -L -c %s "/proc/${ACTOR_PID[A]}/fd/3")" 4
     rmdir "$leases/old"
     A write 3 up
     A close 3

@@ -43,7 +43,13 @@ what_cannot_go_on_fails() { # SIGNAL
     expect_log "writes to \"/$t/f\" .* dropped: the member has restarted"
 }
 
-@test "uncommitted writes and plain control files fail after a clean restart" { what_cannot_go_on_fails HUP; }
+# jobs/writers.bats has the writes that a clean restart saves.
+@test "writes that cannot be saved and plain control files fail after a clean restart" {
+    needs_failpoints
+    QUORUMFS_FAILPOINTS=fs.writers.full=error restart HUP
+    what_cannot_go_on_fails HUP
+}
+
 @test "and after a crash" { what_cannot_go_on_fails KILL; }
 
 @test "calls wait for the next daemon, but those of process 1 and of killed callers do not" {

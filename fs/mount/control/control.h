@@ -95,6 +95,8 @@ int txn_revive(struct fs *fs, struct note *n); /* after a restart. 0 or QE_NOMEM
 int lock_file_revive(struct fs *fs, struct note *n);
 int leases_revive_alive(struct fs *fs, struct note *n);
 int watch_revive(struct fs *fs, struct note *n);
+/* Finds or makes the inode of a file in leases/NAME/keys that is open for writing. NULL: out of memory. */
+struct inode *leases_revive_key(struct fs *fs, fuse_ino_t node, uint64_t lease, uint64_t ino);
 int watch_tick(struct fs *fs);    /* notes the positions of streams. Returns in how many ms it wants to be called again, or -1 */
 void watch_freeze(struct fs *fs); /* notes them for the last time */
 

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "fs/mount/commit/late.h"
+#include "fs/mount/control/control.h"
 #include "fs/mount/file/holder.h"
 #include "fs/mount/file/pages.h"
 #include "fs/mount/linger/writer_record.h"
@@ -143,11 +144,7 @@ static int restore_writer(struct fs *fs, struct writer_record *r, writers_open_c
 
     if (!may_go_on(fs->notebook, r, n))
         return 0;
-    in = r->lease ? inode_add(fs, n->node) : inode_find(fs, n->node);
-    if (in && r->lease) { /* such a node has no note */
-        in->lease = r->lease;
-        in->ino = r->ino;
-    }
+    in = r->lease ? leases_revive_key(fs, n->node, r->lease, r->ino) : inode_find(fs, n->node);
     h = in ? open_file(fs, in, n) : NULL;
     if (!h)
         return in ? QE_NOMEM : 0;

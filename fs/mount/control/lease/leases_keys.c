@@ -86,6 +86,18 @@ static void forget(struct fs *fs, fuse_ino_t node, uint64_t nlookup)
     inode_forget(fs, node, nlookup);
 }
 
+/* The kernel's lookup count is not known. One is enough, since the kernel forgets an open file only after its close. */
+struct inode *leases_revive_key(struct fs *fs, fuse_ino_t node, uint64_t lease, uint64_t ino)
+{
+    const struct keys_key key = {lease, ino};
+    struct view_node *n = node == leases__key_node(lease, ino) ? nodes_for(&fs->control->lease_keys, &key, sizeof key) : NULL;
+    struct inode *in = inode_for(fs, node, &key);
+
+    if (n && in)
+        n->nlookup = in->nlookup = 1;
+    return in;
+}
+
 /* Fills in the entry for a reply, and counts the lookup. st_ino of a file is the same as in the
  * tree, since it is the same file. A directory has a number of its own: else programs that walk the
  * whole tree would take it for a loop. */
