@@ -200,6 +200,7 @@ add_library(qfs_fs STATIC
     mount/commit/flock_held.c
     mount/commit/flock_noted.c
     mount/commit/granted.c
+    mount/commit/job_lock.c
     mount/commit/late.c
     mount/commit/locked.c
     mount/commit/locks.c

@@ -20,6 +20,7 @@
 #include <sys/stat.h>
 
 #include "fs/mount/commit/flock.h"
+#include "fs/mount/commit/job_lock.h"
 #include "fs/mount/commit/order.h"
 #include "fs/mount/commit/rules.h"
 #include "fs/mount/commit/waiter.h"
@@ -58,7 +59,6 @@ struct commit {
     int tries;               /* makes: how often the name was found taken, or free again */
 };
 enum { TRIES_MAX = 100 }; /* then somebody makes and removes that name all the time */
-enum { LOCKS_SEARCHED_MAX = 1000 }; /* with more on this member, each writer counts as a holder */
 #define STAMP_NS INT64_C(2000000000) /* commit_stamp */
 
 /* ---- Failures ---- */
@@ -399,44 +399,17 @@ static struct store_op *commit_with_xattrs(const struct creation *c, const struc
     return ops;
 }
 
-struct lock_search {
-    const struct handle *writer;
-    int n_seen;
-    bool is_found;
-};
-
-/* In `(flock 9; job) 9>FILE` the process that took the lock has ended, so its open file counts too. */
-static bool is_of_same_session(const struct handle *writer, const struct store_lock *lock)
-{
-    const struct inode *in = lock->class == STORE_LOCK_NAMED ? NULL : inode_find(writer->fs, lock->ino);
-
-    for (const struct handle *h = in ? handle_first(in) : NULL; h; h = handle_next(h))
-        if ((h->n_locks || h->lock_lost) && h->session == writer->session)
-            return true;
-    return proc_session(lock->pid) == writer->session;
-}
-
-static bool search_lock(void *data, const struct store_lock *lock)
-{
-    struct lock_search *search = data;
-    const bool may_hold = lock->token && is_of_same_session(search->writer, lock);
-
-    search->is_found = may_hold || ++search->n_seen == LOCKS_SEARCHED_MAX;
-    return !search->is_found;
-}
-
 /* A member that is cut off loses its locks. A write that was made under one of them must not wait until
  * the next holder has written, since it would then overwrite that. The first search counts, because the
  * job may end while its write waits. */
 static bool commit_may_wait_longer(struct fs *fs, void *data)
 {
     struct commit *k = data;
-    struct lock_search search = {.writer = k->h};
 
     if (fs->stage == FS_STOPPED || (k->call.then && !k->h->released)) /* that caller could not be killed */
         return false;
     if (!k->has_searched_locks)
-        k->is_under_lock = store_locks_of(fs->reader, replica_session(fs->replica), NULL, search_lock, &search) || search.is_found;
+        k->is_under_lock = job_may_hold_lock(k->h);
     k->has_searched_locks = true;
     return !k->is_under_lock || replica_session_holds(fs->replica);
 }

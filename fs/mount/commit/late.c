@@ -334,9 +334,7 @@ static void refuse(struct fs *fs, const struct fuse_in_header *header, late_fail
     const struct use u = use_of(header);
 
     if (u.kind == USE_CONTENT && u.h && header->opcode != FUSE_READ) {
-        draft_write_failed(u.h, QE_TIMEDOUT);
-        if (draft_untold(&u.h->draft))
-            order_break(u.h, QE_TIMEDOUT);
+        order_write_failed(u.h, QE_TIMEDOUT);
         noted_files(fs, u.h->in->node);
     }
     fail(fuse_session_fd(fs->se), header->unique, ETIMEDOUT);

@@ -38,6 +38,13 @@ void order_break(const struct handle *h, int err)
     break_line(h, draft_lose, err);
 }
 
+void order_write_failed(struct handle *h, int err)
+{
+    draft_write_failed(h, err);
+    if (draft_untold(&h->draft))
+        order_break(h, err);
+}
+
 void order_abandon(const struct handle *h)
 {
     break_line(h, draft_abandon, QE_IO);

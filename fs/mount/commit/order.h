@@ -48,8 +48,9 @@ bool order_has_rights(const struct inode *in); /* anybody has set some that are 
 
 /* ---- The end of a content ---- */
 
-void order_break(const struct handle *h, int err); /* it is lost */
-void order_abandon(const struct handle *h);        /* the same, but it leaves no mark (loss.h) */
+void order_break(const struct handle *h, int err);  /* it is lost */
+void order_abandon(const struct handle *h);         /* the same, but it leaves no mark (loss.h) */
+void order_write_failed(struct handle *h, int err); /* an unfinished new content is then lost */
 void order_committed(struct handle *h);
 /* Another thread has replaced it, and nothing more will be written. Only its rights stay. */
 void order_give_way(struct handle *h);

@@ -551,9 +551,7 @@ static void file_put(fuse_req_t req, struct handle *used, const void *data, size
         size_written(used->in, off + (off_t)size);
     }
     if (err) {
-        draft_write_failed(h, err);
-        if (draft_untold(&h->draft))
-            order_break(h, err);
+        order_write_failed(h, err);
         fuse_reply_err(req, fs_errno(err));
     } else if (extends && extend_must_wait(used->in)) {
         extend_answer(&(struct extension){.req = req, .used = used, .writer = h, .off = off, .size = size,

@@ -1,0 +1,43 @@
+#include "fs/mount/commit/job_lock.h"
+
+#include "fs/mount/host/proc.h"
+
+enum { LOCKS_SEARCHED_MAX = 1000 };
+
+struct lock_search {
+    const struct handle *writer;
+    int n_seen;
+    bool is_found;
+};
+
+/* In `(flock 9; job) 9>FILE` the process that took the lock has ended, so its open file counts too.
+ */
+static bool is_of_same_session(const struct handle *writer, const struct store_lock *lock)
+{
+    const struct inode *in =
+        lock->class == STORE_LOCK_NAMED ? NULL : inode_find(writer->fs, lock->ino);
+
+    for (const struct handle *h = in ? handle_first(in) : NULL; h; h = handle_next(h))
+        if ((h->n_locks || h->lock_lost) && h->session == writer->session)
+            return true;
+    return proc_session(lock->pid) == writer->session;
+}
+
+static bool search_lock(void *data, const struct store_lock *lock)
+{
+    struct lock_search *search = data;
+    const bool may_hold = lock->token && is_of_same_session(search->writer, lock);
+
+    search->is_found = may_hold || ++search->n_seen == LOCKS_SEARCHED_MAX;
+    return !search->is_found;
+}
+
+bool job_may_hold_lock(const struct handle *writer)
+{
+    struct fs *fs = writer->fs;
+    struct lock_search search = {.writer = writer};
+    const int err =
+        store_locks_of(fs->reader, replica_session(fs->replica), NULL, search_lock, &search);
+
+    return err || search.is_found;
+}
