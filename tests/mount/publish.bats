@@ -424,7 +424,7 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     touch "$S"/src/{f,f~,tmp,doc/a.md,sub/doc/a.md} app/{mine~,old/tmp/x,old/y}
     mkfifo "$S/src/.git/pipe"
     set -- "$S/src" "$T/app" --exclude .git --exclude '*~' --exclude '/doc/*.md' --exclude tmp/
-    ends_with 1 "would remove 1, such as \"$t/app/old/y\"" quorumfs publish "$@" --max-delete 0
+    ends_with 1 "would remove 1 of the files, such as \"$t/app/old/y\"" quorumfs publish "$@" --max-delete 0
     ends_with 2 'bad value "" for --max-delete' quorumfs publish "$@" --max-delete ''
     quorumfs publish "$@" --max-delete 1
     same files "$(find app -type f | sort | xargs)" 'app/f app/mine~ app/old/tmp/x app/sub/doc/a.md app/tmp'
