@@ -258,7 +258,7 @@ void peer__timeout(struct peer *peer)
         lose(peer, "nobody answers there");
         break;
     case PEER_GREETING:
-        lose(peer, "it does not answer a hello");
+        lose(peer, "it does not answer the handshake");
         break;
     case PEER_UP:
         peer->backoff_ms = PEER_BACKOFF_MIN_MS; /* not sooner: it may be of a kind that breaks each time, with a line in the log */

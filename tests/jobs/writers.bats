@@ -117,7 +117,7 @@ holder_starts() {
 
 @test "a writer that is killed during or after the restart publishes nothing" {
     may_drop
-    allow_log 'dropped: a signal has ended it'
+    allow_log 'dropped: a signal has killed the writer'
     actor_start B setsid
     for actor in A B; do
         $actor open 3 "$T/f" wt

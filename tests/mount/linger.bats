@@ -244,8 +244,8 @@ mounts_anew() { # mounts_anew REASON [OPTION...]
 # bats test_tags=slow
 @test "so it is when the notes are of another version, or incomplete" {
     needs_failpoints
-    QUORUMFS_FAILPOINTS=fs.notebook.version=error mounts_anew "cannot read the notes"
-    QUORUMFS_FAILPOINTS=fs.notebook.full=while:$S/full mounts_anew "cannot read the notes"
+    QUORUMFS_FAILPOINTS=fs.notebook.version=error mounts_anew "cannot read the state"
+    QUORUMFS_FAILPOINTS=fs.notebook.full=while:$S/full mounts_anew "cannot read the state"
     FULL=1 mounts_anew incomplete
 }
 

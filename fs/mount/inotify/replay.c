@@ -153,7 +153,7 @@ static void add(struct replay *r, const struct replay_item *from, const char *na
         return;
     replay_item_free(item);
     r->stats.failed++;
-    log_warn("replay", "out of memory: watchers are not told of revision %lld", (long long)from->rev);
+    log_warn("replay", "out of memory: inotify watchers are not told of revision %lld", (long long)from->rev);
 }
 
 void replay__add(struct replay *r, const struct replay_item *from, const char *name, size_t len, const char *old, size_t old_len)
@@ -303,7 +303,8 @@ static void warn(struct replay *r, const struct replay_item *item, int error)
         return;
     r->warned = true;
     r->warned_ns = now;
-    log_warn("replay", "watchers were not told of a change rev=%lld inode=%llu: %s", (long long)item->rev, (unsigned long long)item->ino,
+    log_warn("replay", "watchers were not told of a change rev=%lld inode=%llu: %s; programs that use inotify should read the "
+                       "files again", (long long)item->rev, (unsigned long long)item->ino,
              strerror(error));
 }
 
