@@ -48,7 +48,7 @@ JOBS = [
     Job("rsync -a --fsync", 'rsync -a --fsync source/ "$HERE"', SAME_FILES),
     Job("git clone", 'git clone -q --no-local repository "$HERE"', SAME_CONTENTS),
     Job("grep -r, cold", GREP, ALL_FOUND, prepare=COPY),
-    Job("grep -r, warm", GREP, ALL_FOUND, prepare=f"{COPY}; {GREP}; {GREP}"),
+    Job("grep -r, warm", GREP, ALL_FOUND, prepare=f"{COPY}; {GREP}; {GREP}; rm found"),
     Job(
         "chmod -R",
         'chmod -R o-r "$HERE"',
