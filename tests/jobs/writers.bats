@@ -157,17 +157,48 @@ holder_starts() {
     holds "$T/f" old+one
 }
 
-@test "the writes of a holder are dropped if its lock has ended meanwhile" {
-    may_drop
-    local server status=0
-    allow_log 'lock: a lock on .* is lost'
-    holder_starts
-    away HUP
-    "$QUORUMFS" serve "$DIR" 2>"$S/log" 3>&- & # this ends the session
+end_session() { # while the daemon is away
+    local server
+    "$QUORUMFS" serve "$DIR" 2>"$S/log" 3>&- &
     server=$!
     wait_until 30 grep -q 'serves dir' "$S/log"
     kill "$server"
     wait "$server"
+}
+
+@test "writes under a lock on another file outlast a restart only if that lock does" {
+    may_drop
+    allow_log 'lock: .* is lost'
+    actor_start B setsid
+    actor_start C setsid
+    A open 9 "$T/lock" wc
+    A child flock 9 x
+    B open 9 "$MNT/.quorum/locks/job" w
+    for actor in A B C; do
+        put "$T/$actor" old
+        $actor open 3 "$T/$actor" wt
+        $actor write 3 one
+    done
+    restart HUP
+    for actor in A B C; do $actor write 3 +two; done
+    away HUP
+    end_session
+    back
+    for actor in A B; do
+        $actor fails ESTALE close 3
+        holds "$T/$actor" old
+    done
+    C close 3
+    holds "$T/C" one+two
+}
+
+@test "the writes of a holder are dropped if its lock has ended meanwhile" {
+    may_drop
+    local status=0
+    allow_log 'lock: a lock on .* is lost'
+    holder_starts
+    away HUP
+    end_session
     back
     wait "$holder" || status=$?
     same "the status of the job" "$status" 1

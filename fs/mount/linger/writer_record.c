@@ -154,6 +154,7 @@ static int code_record(struct codec *c, struct writer_record *r)
 {
     CODE(c, r->fh);
     CODE(c, r->holder_fh);
+    CODE(c, r->needs_locks);
     CODE(c, r->ino);
     CODE(c, r->opened_ns);
     CODE(c, r->own_trunc);

@@ -7,11 +7,12 @@
 
 #include "fs/mount/file/key_name.h"
 
-enum { WRITER_RECORD_VERSION = 1 };
+enum { WRITER_RECORD_VERSION = 2 };
 
 struct writer_record {
     uint64_t fh;
     uint64_t holder_fh; /* of the open file under whose lock it writes; or 0 */
+    bool needs_locks;   /* it has uncommitted writes, and its job holds a lock on any file */
     uint64_t ino, lease;
 
     /* As in struct handle. */

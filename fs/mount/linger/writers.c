@@ -4,9 +4,11 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "fs/mount/commit/job_lock.h"
 #include "fs/mount/commit/late.h"
 #include "fs/mount/control/control.h"
 #include "fs/mount/file/holder.h"
+#include "fs/mount/file/noted.h"
 #include "fs/mount/file/pages.h"
 #include "fs/mount/linger/writer_record.h"
 #include "store/base/failpoint.h"
@@ -39,6 +41,7 @@ static struct writer_record record_of(const struct handle *h)
     const struct file_lock *lock = holder_lock_of(h);
     struct writer_record r = {.fh = fh_of(h),
                               .holder_fh = lock ? fh_of(lock->h) : 0,
+                              .needs_locks = noted_has_writes(h) && job_may_hold_lock(h),
                               .ino = h->in->ino,
                               .lease = h->in->lease,
                               .opened_ns = h->opened_ns,
@@ -102,12 +105,15 @@ void writers_save(struct fs *fs, int fd)
 
 /* ---- The next daemon ---- */
 
-/* Writes that were made under a lock must not be committed after its end. */
+/* Writes that were made under a lock must not be committed after its end, since they would
+ * overwrite those of the next holder. */
 static bool may_go_on(struct notebook *book, const struct writer_record *r, const struct note *n)
 {
     const struct note *holder = note_of(book, r->holder_fh);
 
     if (!n || n->kind != NOTE_FILE || n->file.was_refused || n->is_lost)
+        return false;
+    if (r->needs_locks && !replica_saved_session_holds(&book->session))
         return false;
     return !holder || (!holder->is_lost && !holder->closed_by);
 }
