@@ -189,8 +189,8 @@ const char *rewrite_warning(struct replica *r)
     const bool lacks_room = atomic_load(&r->rewrite.lacks_room);
 
     if (atomic_load(&r->scrub.bad_log))
-        return "a file of the log is damaged: do not restart this member until it has deleted that "
-               "file";
+        return "a file of the raft log is damaged: this member deletes it by itself, so do not "
+               "restart it until this warning has gone";
     if (store_wipe_wanted(r->store) && store_damage(r->store) != STORE_SOUND)
         return "compacted history may stay in the data directory while the database is damaged";
     if (store_wipe_wanted(r->store))

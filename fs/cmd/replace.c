@@ -77,7 +77,9 @@ static void warn_of_settings(const struct fs_options *o, uint32_t id)
     struct buf why = {0};
 
     if (!old.dir || opts_load(&old, &why))
-        log_warn("init", "the settings of this reader cannot be compared with the join token: %s",
+        log_warn("init",
+                 "cannot read this reader's settings, so check yourself that they fit the new join "
+                 "token: %s",
                  why.len ? buf_cstr(&why) : "out of memory");
     else
         for (const char *const *name = fs_options_names(); *name; name++)

@@ -70,7 +70,8 @@ static void send_draft(struct token_server *ts, struct connection *conn, struct 
         connection_end(ts, conn);
     } else if (d->bytes > TOKEN_ANSWER_MAX) {
         connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER,
-                          "the file names below the token's paths exceed the limit of 256M");
+                          "the file names below the token's paths exceed the limit of 256M: use a "
+                          "token for fewer paths");
     } else {
         for (size_t i = 0; i < n; i++)
             entries[i] = (Qfp__Entry *)d->entries.data + i;

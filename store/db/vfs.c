@@ -347,9 +347,9 @@ bool vfs_tell_wrong_page(sqlite3 *db, char *text, int size)
     if (!f || !f->wrong_page)
         return false;
     if (f->wrong_page < 0)
-        snprintf(text, (size_t)size, "a page of its write-ahead log is not what was written");
+        snprintf(text, (size_t)size, "a page of its write-ahead log has a wrong checksum");
     else
-        snprintf(text, (size_t)size, "page %" PRId64 " is not what was written", f->wrong_page);
+        snprintf(text, (size_t)size, "page %" PRId64 " has a wrong checksum", f->wrong_page);
     f->wrong_page = 0;
     return true;
 }

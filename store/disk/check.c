@@ -173,7 +173,7 @@ static int check_stages(struct check *k)
         if (col_i(q, 1) != next++ || col_u(q, 2) != id)
             check_damage(k, "the uncommitted transaction of session %" PRIu64 " lacks a part before %" PRId64, session, col_i(q, 1));
         if (hash_content(data.data, data.len) != col_u(q, 3))
-            check_damage(k, "part %" PRId64 " of the uncommitted transaction of session %" PRIu64 " is not what was written", col_i(q, 1), session);
+            check_damage(k, "part %" PRId64 " of the uncommitted transaction of session %" PRIu64 " has a wrong checksum", col_i(q, 1), session);
         k->found.hash += hash_stage(session, col_u(q, 2), col_i(q, 1), col_u(q, 3));
     }
     sqlite3_finalize(q);

@@ -169,7 +169,7 @@ static int check_values(struct check *k)
         struct store_bytes value = col_b(q, 2);
 
         if (value.len > STORE_LOCK_VALUE_MAX || hash_content(value.data, value.len) != col_u(q, 1))
-            check_damage(k, "the value of lock %" PRId64 " is not what was written", col_i(q, 0));
+            check_damage(k, "the value of lock %" PRId64 " has a wrong checksum", col_i(q, 0));
     }
     sqlite3_finalize(q);
     return err;

@@ -84,7 +84,7 @@ static int check_bytes(struct check *k, const struct chain *c, const struct node
     buf_fini(&content);
     if (err != QE_CORRUPT)
         return err;
-    check_damage(k, "the content of inode %" PRIu64 " at revision %" PRId64 " is not what was written", n->ino, rev_of(seq));
+    check_damage(k, "the content of inode %" PRIu64 " at revision %" PRId64 " has a wrong checksum", n->ino, rev_of(seq));
     return 0;
 }
 

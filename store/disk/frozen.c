@@ -241,7 +241,7 @@ int frozen_close(struct frozen *f, int err)
 {
     conn_close(f->conn);
     if (f->wrong_page)
-        snprintf(f->conn->msg, sizeof f->conn->msg, "page %" PRId64 " is not what was written",
+        snprintf(f->conn->msg, sizeof f->conn->msg, "page %" PRId64 " has a wrong checksum",
                  f->wrong_page);
     (void)sqlite3_vfs_unregister(&f->vfs);
     return f->err ? f->err : err;

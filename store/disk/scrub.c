@@ -121,7 +121,7 @@ static int scrub_pages(const struct scrub *k)
                 page_sum_take(pages + (size_t)i * STORE_PAGE_SIZE, number) ||
                 !is_wrong_page(k->s, number))
                 continue;
-            snprintf(what, sizeof what, "page %" PRIu32 " is not what was written", number);
+            snprintf(what, sizeof what, "page %" PRIu32 " has a wrong checksum", number);
             err = report(k, STORE_DAMAGED, what);
         }
         if (!err)

@@ -138,7 +138,7 @@ has_installed() { (($(installs_of "$1") > ${2:-0})); } # has_installed N [MORE_T
     member_stop alone
     flip_text alone content-of-lost 500
     QUORUMFS_TIMEOUT=3s members_start alone
-    wait_until 30 says alone 'damaged (page [0-9]* is not what was written).*Restore a backup'
+    wait_until 30 says alone 'damaged (page [0-9]* has a wrong checksum).*Restore a backup'
     fails_with 'Input/output error' cat "$QFS_ROOT/malone/lost"
     same kept "$(sort -u "$QFS_ROOT/malone/kept")" content-of-kept
     run within 3 bash -c "echo more >>'$QFS_ROOT/malone/lost'" # this can never be applied

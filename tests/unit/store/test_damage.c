@@ -246,7 +246,7 @@ static void a_copy_is_not_made_of_a_damaged_page(void **state)
     assert_int_equal(kit_open(k), 0);
     assert_int_equal(store_rewrite(k->s, INT64_MAX), QE_CORRUPT);
     store_damage_text(k->s, what);
-    assert_non_null(strstr(what, "is not what was written"));
+    assert_non_null(strstr(what, "has a wrong checksum"));
     assert_int_equal(access(database(k, 2, path), F_OK), -1);
 }
 

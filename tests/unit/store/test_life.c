@@ -290,7 +290,7 @@ static void check_finds_damage_and_names_it(void **state)
     assert_found("UPDATE node SET parent = 77 WHERE name = CAST('f' AS BLOB)", "not a directory");
     assert_found("UPDATE node SET parent = ino WHERE name = CAST('d' AS BLOB)", "not connected with the root");
     assert_found("UPDATE node SET mode = mode + 1 WHERE name = CAST('f' AS BLOB)", "other attributes");
-    assert_found("UPDATE ver SET value = CAST('owe' AS BLOB) WHERE value = CAST('one' AS BLOB)", "not what was written");
+    assert_found("UPDATE ver SET value = CAST('owe' AS BLOB) WHERE value = CAST('one' AS BLOB)", "has a wrong checksum");
     assert_found("UPDATE ver SET value = CAST('on' AS BLOB) WHERE value = CAST('one' AS BLOB)", "has the wrong size");
     assert_found("DELETE FROM big WHERE vid = (SELECT min(vid) FROM big)", "missing");
     assert_found("INSERT INTO big VALUES(1, x'00')", "large contents belong to no version");
@@ -320,14 +320,14 @@ static void check_finds_damage_and_names_it(void **state)
     assert_found("DELETE FROM time", "revision times is empty");
     assert_found("INSERT INTO stage VALUES(555, 0, 1, 0, x'00')", "no session");
     assert_found("INSERT INTO stage SELECT id, 1, 1, 0, x'00' FROM session", "lacks a part");
-    assert_found("INSERT INTO stage SELECT id, 0, 1, 0, x'00' FROM session", "is not what was written");
+    assert_found("INSERT INTO stage SELECT id, 0, 1, 0, x'00' FROM session", "has a wrong checksum");
     assert_found("INSERT INTO lease VALUES(1, 'x', 0, 1, 0, 1)", "lease 1, \"x\", is invalid");
     assert_found("UPDATE node SET lease = 5 WHERE name = CAST('f' AS BLOB)", "which does not exist");
     assert_found("UPDATE node SET lease = 5 WHERE name = CAST('d' AS BLOB)", "not a file");
     assert_found("INSERT INTO lock SELECT 1, 1, 0, x'61', id, 1, 1, 1, 0, 9223372036854775807, 1, member + 1, 0, 0, x'', 0, NULL FROM session", "belongs to session");
     assert_found("INSERT INTO lock SELECT 1, 1, 0, x'2e', id, 1, 1, 1, 0, 9223372036854775807, 1, member, 0, 0, x'', 0, NULL FROM session", "invalid class");
     assert_found("INSERT INTO lock SELECT 1, 1, 0, x'61', id, 1, 1, 1, 0, 5, 1, member, 0, 0, x'', 0, NULL FROM session", "lock 1 is invalid");
-    assert_found("INSERT INTO lock SELECT 1, 1, 0, x'61', id, 1, 1, 1, 0, 9223372036854775807, 1, member, 0, 0, x'', 7, x'41' FROM session", "not what was written");
+    assert_found("INSERT INTO lock SELECT 1, 1, 0, x'61', id, 1, 1, 1, 0, 9223372036854775807, 1, member, 0, 0, x'', 7, x'41' FROM session", "has a wrong checksum");
     assert_found("INSERT INTO lock SELECT 1, 1, 0, x'61', id, 1, 1, 1, 0, 9223372036854775807, 0, member, 0, 0, x'', 0, NULL FROM session", "no other lock blocks it");
     assert_found("INSERT INTO lock SELECT 1, 3, 9, x'', id, 1, 1, 1, 0, 5, 1, member, 0, 0, x'', 0, NULL FROM session; "
                  "INSERT INTO lock SELECT 2, 3, 9, x'', id, 2, 1, 0, 5, 6, 1, member, 0, 0, x'', 0, NULL FROM session", "held together");
