@@ -303,6 +303,25 @@ waits_after_truncation() { # as in: exec 9>FILE; flock 9; echo $$ >&9
     waits_after_truncation 'the pid of A'
 }
 
+@test "flock(1) goes on waiting for a lock file that its own script has just made" {
+    local signal
+    needs_resend
+    for signal in HUP KILL; do
+        mkfifo "$S/$signal"
+        flock -F "$T/$signal" cat "$S/$signal" 3>&- &
+        started=($!)
+        becomes holders 1 n_rows holds
+        flock -w 120 "$T/$signal" true 3>&- &
+        started+=($!)
+        becomes waiters 1 n_rows waits
+        restart $signal
+        has_recovered
+        : >"$S/$signal"
+        wait "${started[1]}"
+        becomes holders 0 n_rows holds
+    done
+}
+
 is_shut_down() { actor_end "$1" ESHUTDOWN; }
 
 @test "where the kernel repeats nothing, waiters fail and holders stay" {
