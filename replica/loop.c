@@ -224,7 +224,7 @@ static void dir_look(struct replica *r)
     if (!pin_is_removed(&r->dir))
         return;
     if (pin_is_taken(&r->dir))
-        member_fail(r, "another process has taken the data directory \"%s\"", r->dir.pin.name);
+        member_fail(r, "another process has taken the data directory \"%s\", so this daemon stops: run only one daemon for each data directory", r->dir.pin.name);
     else if (r->id.is_reader)
         member_fail(r, "the data directory \"%s\" is deleted: remove this reader, and let the machine join again", r->dir.pin.name);
     else if (atomic_load(&r->n_members) > 1)

@@ -72,7 +72,9 @@ int checksum_strip(const char *path, const char *dir, int *fd, struct buf *why)
     else if (err == QE_CRYPTO)
         buf_printf(why, "cannot check \"%s\": %s", path, qfs_strerror(err));
     else if (err)
-        buf_printf(why, "\"%s\" is damaged: its last 32 bytes are not the SHA-256 of the rest",
+        buf_printf(why,
+                   "\"%s\" is damaged: its last 32 bytes are not the SHA-256 of the rest; use "
+                   "another copy or backup",
                    path);
     if (in >= 0)
         close(in);

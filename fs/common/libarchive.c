@@ -22,6 +22,9 @@ int libarchive_load(struct buf *why)
         is_loaded = *functions[i].pointer != NULL;
     }
     if (!is_loaded)
-        buf_printf(why, "cannot load the library libarchive: %s", dlerror());
+        buf_printf(why,
+                   "cannot load the library libarchive: %s; install it (on Debian, the package "
+                   "libarchive13)",
+                   dlerror());
     return is_loaded ? 0 : QE_IO;
 }

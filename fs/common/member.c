@@ -55,7 +55,7 @@ static void tell_no_network(const struct fs_options *opt, struct replica *replic
     (void)replica_member_address(replica, id, address, sizeof address);
     buf_printf(&text,
                "member %u has no network, and the cluster has others: its setting listen is empty; "
-               "the others look for it at \"%s\"",
+               "the others look for it at \"%s\", so set listen in quorumfs.conf and restart it",
                id, address);
     log_warn("mount", "%s", buf_cstr(&text));
     tell_user(opt, &text);

@@ -559,7 +559,7 @@ static void work(struct replica *r, struct applier_item *items, size_t n)
         err = atomic_load(&r->applier.broken) ? 0 : r->hooks->rewrite(r, items[0].index);
         atomic_store(&r->applier.rewrites, false);
         if (err)
-            member_fail(r, "cannot rewrite the database: %s: %s", qfs_strerror(err), store_errmsg(r->store));
+            member_fail(r, "cannot rewrite the database: %s: %s; check the disk of the data directory, and start the daemon again", qfs_strerror(err), store_errmsg(r->store));
         break;
     }
 }

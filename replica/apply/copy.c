@@ -257,7 +257,7 @@ static void made(uv_work_t *work, int status)
     (void)status;
     c->at = COPY_READY;
     if (c->err)
-        log_warn("replica", "a copy of the database could not be made: %s", qfs_strerror(c->err));
+        log_warn("replica", "a copy of the database could not be made: %s; backups and machines that catch up need one, so check the disk of the data directory", qfs_strerror(c->err));
     for (int i = 0; c->err == QE_DISKFULL && i < COPIES_MAX; i++)
         r->copies.list[i].kept_until_ns = 0;
     c->users++; /* it stays until all have heard */

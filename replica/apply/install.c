@@ -20,7 +20,7 @@ static void give_up(struct replica *r, const char *what, int err)
 {
     struct install *in = &r->install;
 
-    log_warn("replica", "fetching the database from member %" PRIu32 " failed: %s: %s", in->from, what, qfs_strerror(err));
+    log_warn("replica", "fetching the database from member %" PRIu32 " failed: %s: %s; this machine tries again", in->from, what, qfs_strerror(err));
     in->wants_bytes = err == QE_DISKFULL ? (int64_t)in->fetch.bytes : 0;
     in->failures += err != QE_BUSY;
     if (err != QE_BUSY || in->refuser) /* only a busy leader is asked again at once */

@@ -40,7 +40,8 @@ static void discard(struct replica *r)
 
     atomic_store(&r->applier.broken, true);
     if (aside_save_current(r, NULL, NULL, &why))
-        member_fail(r, "cannot keep the old database: %s", buf_cstr(&why));
+        member_fail(r, "cannot keep the old database: %s; fix that, and start the daemon again",
+                    buf_cstr(&why));
     else
         store_discard(r->store);
     buf_fini(&why);

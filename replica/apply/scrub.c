@@ -74,7 +74,8 @@ static void scrub_log(struct replica *r)
         upto = files[i].kind == SEGMENT_CLOSED ? files[i].last : atomic_load(&r->raft_applied);
         if (!atomic_exchange(&r->scrub.bad_log, upto))
             log_error("replica",
-                      "\"%s/raft/%s\" is damaged: this member drops that part of its raft log",
+                      "\"%s/raft/%s\" is damaged: this member drops that part of its raft log; "
+                      "check its disk",
                       r->dir.pin.name, files[i].name);
     }
     free(files);

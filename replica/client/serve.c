@@ -78,7 +78,7 @@ static void session_cb(struct replica_request *req, int err, int64_t rev, uint64
 
     (void)rev;
     if (err == QE_BUSY && atomic_fetch_add(&r->serve.taken, 1) == 0)
-        log_warn("replica", "writes have to wait: an earlier run of this reader, or a copy of its directory, still holds locks");
+        log_warn("replica", "writes have to wait: an earlier run of this reader, or a copy of its directory, still holds locks; stop any such copy, and wait for session-ttl to pass");
     if (err == 0) {
         keepalive_session(r, ino, req->priv.submitted_ns);
         ino_want(r);

@@ -220,7 +220,7 @@ static void name_holder(const struct dir *d, int fd, struct buf *why)
     long pid = n > 0 ? strtol(text, NULL, 10) : 0;
 
     if (pid > 0)
-        buf_printf(why, "\"%s\" is served by process %ld, whose mount may live on in a container or after umount -l", d->path, pid);
+        buf_printf(why, "\"%s\" is served by process %ld, whose mount may live on in a container or after umount -l: stop that process first", d->path, pid);
     else
         buf_printf(why, "\"%s\" is in use by another process", d->path);
 }

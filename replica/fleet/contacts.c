@@ -48,10 +48,10 @@ void contacts_write(struct contacts *c, const char *dir)
         failed =
             c->list[i].id && dprintf(fd, "%" PRIu32 " %s\n", c->list[i].id, c->list[i].address) < 0;
     if (failed)
-        log_warn(
-            "relay",
-            "cannot save for the next start from which machine this reader gets its changes: %s",
-            strerror(errno));
+        log_warn("relay",
+                 "cannot save for the next start from which machine this reader gets its changes: "
+                 "%s; check the disk of the data directory",
+                 strerror(errno));
     if (fd >= 0)
         close(fd);
     free(path);

@@ -27,7 +27,9 @@ static enum trust no_trust(void *data, const struct tls *t, const struct trust_c
                            size_t n, char *text, size_t size)
 {
     (void)data, (void)t, (void)chain, (void)n;
-    snprintf(text, size, "this is the address of a reader, not of a member");
+    snprintf(text, size,
+             "this is the address of a reader, not of a member: use an address from quorumfs "
+             "member list");
     return TRUST_NONE;
 }
 

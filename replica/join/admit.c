@@ -64,7 +64,7 @@ static void find_obstacle(struct replica *r, const Qfs__JoinRequest *m, char *te
     if (*m->reader)
         return; /* no member calls it */
     if (!store_address_ok(m->address) || !*member_address(m->address, NULL)) {
-        snprintf(text, size, "\"%.100s\" is not an address that the members can reach", m->address);
+        snprintf(text, size, "\"%.100s\" is not an address that the members can reach: correct the setting listen or advertise", m->address);
         return;
     }
     if (member_table_copy(&r->members, &rows, &n, &next)) {
@@ -144,11 +144,11 @@ static void begin(struct replica *r, struct peer_guest *g, const Qfs__JoinReques
     find_obstacle(r, m, text, sizeof text);
     store_glance(r->store, &glance);
     if (*m->reader && glance.level < STORE_FLEET_LEVEL)
-        snprintf(text, sizeof text, "readers need level %d, and the cluster is at level %d", STORE_FLEET_LEVEL, (int)glance.level);
+        snprintf(text, sizeof text, "readers need level %d, and the cluster is at level %d: upgrade all members, then raise it with quorumfs config set level N", STORE_FLEET_LEVEL, (int)glance.level);
     if (!*text && peer_guest_tls(g) && !authority_accepts(r->authority.pki, peer_guest_tls(g), m->address, why, sizeof why))
         snprintf(text, sizeof text, "member %" PRIu32 " refuses: %s", r->id.member_id, why);
     if (*text || !a) {
-        refuse(g, *text ? QE_INVAL : QE_BUSY, *text ? text : "too many other machines are joining");
+        refuse(g, *text ? QE_INVAL : QE_BUSY, *text ? text : "too many other machines are joining: try again later");
         return;
     }
     a->r = r;

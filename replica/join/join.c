@@ -160,7 +160,7 @@ static void take_welcome(struct join *j, const Qfs__Welcome *w)
     } else if (w->refusal) {
         end(j, QE_INVAL, "the member refused", w->text);
     } else if (j->id.is_reader && w->can < STORE_FLEET_LEVEL) {
-        end(j, QE_INVAL, "its release does not support readers", NULL);
+        end(j, QE_INVAL, "its release does not support readers: upgrade the members first", NULL);
     } else if (j->old && !w->position) {
         end(j, QE_INVAL, "it has to be upgraded to 0.6.0 first", NULL);
     } else if (w->cluster_id.len != sizeof j->id.cluster_id) {

@@ -192,7 +192,7 @@ static int ask_members(struct probe *p)
         return err;
     p->fit = REPLICA_FIT_NOT;
     buf_clear(p->why);
-    return buf_printf(p->why, "it knows none of today's members");
+    return buf_printf(p->why, "it knows none of the cluster's current members");
 }
 
 static int examine(struct probe *p, const struct replica_join *join)

@@ -130,7 +130,7 @@ static bool is_one_too_many(struct listener *l, const struct wire *c)
     if (l->strangers++ < STRANGERS_PER_SECOND)
         return false;
     if (may_complain(&l->flooded_ms, now))
-        log_warn("peer", "a connection from %s and others are closed at once: more than %d a second come from machines that are not members", machine,
+        log_warn("peer", "a connection from %s and others are closed at once: more than %d a second come from machines that are not members; if they are not yours, block them in the firewall", machine,
                  STRANGERS_PER_SECOND);
     return true;
 }

@@ -63,7 +63,7 @@ static void timer_cb(uv_timer_t *timer)
         for (struct incoming *in = p->incoming; in && !again; in = in->next) {
             if (in->deadline_ms && in->deadline_ms <= now) {
                 if (!in->greeted && !in->refused)
-                    peer__complain(p, "a connection from %s is closed: it says nothing", in->text);
+                    peer__complain(p, "a connection from %s is closed: it says nothing within the time for a handshake, which is harmless if it is a port check", in->text);
                 peer__incoming_close(in);
                 again = true;
             }

@@ -117,7 +117,7 @@ static enum peer_refusal judge_rival(struct peers *p, struct peer *peer, uint64_
     if (run == peer->run || (!state.up && !state.heard))
         return PEER_WELCOME;
     if (rival_calls(&peer->rival, run)) {
-        snprintf(text, size, "member %" PRIu32 " runs twice: the second process has a copy of its data directory", peer->id);
+        snprintf(text, size, "member %" PRIu32 " runs twice: the second process has a copy of its data directory; keep only the first one running", peer->id);
         return PEER_REFUSED_CLONE;
     }
     peer__incoming_probe(p, peer->id);
@@ -188,12 +188,12 @@ enum peer_refusal peer__judge_hello(struct peers *p, const Qfs__Hello *hello, ch
         return PEER_REFUSED_CLUSTER;
     }
     if (hello->to != p->config.member_id) {
-        snprintf(text, size, "member %" PRIu32 " expects member %" PRIu32 " at this address, but this is member %" PRIu32, hello->from, hello->to,
+        snprintf(text, size, "member %" PRIu32 " expects member %" PRIu32 " at this address, but this is member %" PRIu32 ": check the settings listen and advertise of both", hello->from, hello->to,
                  p->config.member_id);
         return PEER_REFUSED_MEMBER;
     }
     if (hello->from == p->config.member_id) {
-        snprintf(text, size, "member %" PRIu32 " runs twice: both ends of the connection have that id", hello->from);
+        snprintf(text, size, "member %" PRIu32 " runs twice: both ends of the connection have that id; stop the daemon that runs on a copy of the data directory", hello->from);
         return PEER_REFUSED_CLONE;
     }
     if (p->hooks.address(p->hooks.data, hello->from, address, sizeof address) == PEER_REMOVED) {

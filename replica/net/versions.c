@@ -17,7 +17,7 @@ struct versions versions_heard(uint32_t version, uint32_t newest, uint32_t raft,
 enum peer_refusal versions_judge(const struct versions *own, const struct versions *other, char *text, size_t size)
 {
     if (other->raft != own->raft) {
-        snprintf(text, size, "it is built on libraft 0.%" PRIu32 ", this one on 0.%" PRIu32 ": they are incompatible", other->raft, own->raft);
+        snprintf(text, size, "it is built on libraft 0.%" PRIu32 ", this one on 0.%" PRIu32 ": they are incompatible, so install the same build of quorumfs on both", other->raft, own->raft);
         return PEER_REFUSED_RAFT;
     }
     if (other->can < own->level) {
@@ -25,11 +25,11 @@ enum peer_refusal versions_judge(const struct versions *own, const struct versio
         return PEER_REFUSED_VERSION;
     }
     if (own->can < other->level) {
-        snprintf(text, size, "this release is too old: it knows level %" PRIu32 ", and the cluster is at level %" PRIu32, own->can, other->level);
+        snprintf(text, size, "this release is too old: it knows level %" PRIu32 ", and the cluster is at level %" PRIu32 "; install the members' release", own->can, other->level);
         return PEER_REFUSED_VERSION;
     }
     if (other->newest < own->lowest || other->lowest > own->newest) {
-        snprintf(text, size, "it speaks version %" PRIu32 " of the protocol of members, this one speaks %" PRIu32 " to %" PRIu32,
+        snprintf(text, size, "it speaks version %" PRIu32 " of the protocol of members, this one speaks %" PRIu32 " to %" PRIu32 ": upgrade the older of the two machines",
                  other->newest < own->lowest ? other->newest : other->lowest, own->lowest, own->newest);
         return PEER_REFUSED_VERSION;
     }

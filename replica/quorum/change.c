@@ -348,7 +348,7 @@ static void row_done(struct replica *r, int64_t now_ns)
             answer_goal(r, g, c->row_err);
     }
     if (c->row_err && c->row_from == 0)
-        log_warn("replica", "the list of members could not be changed: %s", qfs_strerror(c->row_err));
+        log_warn("replica", "the list of members could not be changed: %s; check it with quorumfs member list", qfs_strerror(c->row_err));
 }
 
 /* ---- Steps of the leader ------------------------------------------------------------------------------------------------- */

@@ -56,8 +56,10 @@ static void read_fact(struct standing *s, const struct fact *f, const char *dir)
     const char *line = err ? "" : buf_cstr(&text), *end;
 
     if (err && err != QE_NOENT)
-        log_warn("replica", "cannot read the %s of the other members: %s", f->what,
-                 qfs_strerror(err));
+        log_warn("replica",
+                 "cannot read the %s of the other members: %s; they are learned again when those "
+                 "members connect",
+                 f->what, qfs_strerror(err));
     for (; (end = strchr(line, '\n')); line = end + 1)
         take_line(s, f, line, end);
     buf_fini(&text);
@@ -84,8 +86,10 @@ void known_write(struct standing *s, enum known_fact which, const char *dir)
     if (!err)
         err = dir_write_file(dir, f->file, text.data, text.len, &why);
     if (err)
-        log_warn("replica", "cannot save the %s of the other members: %s", f->what,
-                 qfs_strerror(err));
+        log_warn(
+            "replica",
+            "cannot save the %s of the other members: %s; check the disk of the data directory",
+            f->what, qfs_strerror(err));
     buf_fini(&text);
     buf_fini(&why);
 }

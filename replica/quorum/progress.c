@@ -216,8 +216,9 @@ static void log_majority(struct replica *r, bool is_lost)
     if (atomic_load(&r->stopping))
         return;
     if (is_lost)
-        log_warn("replica", "this member has lost the majority: it hears no leader, so writes and "
-                            "current reads fail here");
+        log_warn("replica",
+                 "this member has lost the majority: it hears no leader, so writes and "
+                 "current reads fail here; quorumfs status shows which members do not answer");
     else
         log_info("replica", "this member has regained the majority");
 }

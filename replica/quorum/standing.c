@@ -389,7 +389,7 @@ static uint64_t compare(struct replica *r)
     if (undecided && !s->diverged[0]) {
         snprintf(s->diverged, sizeof s->diverged, "the members have different states at log index %" PRIu64 " and no majority "
                                                   "agrees, so nobody knows which is right", undecided);
-        log_error("replica", "writes are refused: %s", s->diverged);
+        log_error("replica", "writes are refused: %s; start any members that are down, or else choose one member's data and see \"Recover from a lost majority\" in quorumfs(7)", s->diverged);
     } else if (!undecided && s->diverged[0]) {
         s->diverged[0] = 0;
         log_info("replica", "a majority of the members has one state again");

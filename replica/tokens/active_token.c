@@ -291,10 +291,10 @@ static void refuse(struct token_server *ts, struct connection *conn, int err, co
     if (err == QE_2BIG)
         text =
             "a path of the token has more than 100,000 names, or 32M of them, or one of more than "
-            "4095 bytes";
+            "4095 bytes: give the token smaller directories";
     else if (err == QE_NOSPC)
         text = "the followers of this member copy more than 2,000,000 different names, or 256M of "
-               "them";
+               "them: follow fewer files, or use another member with --via";
     else if (err != QE_PERM)
         text = qfs_strerror(err);
     if (err == QE_NOENT || err == QE_ACCES)

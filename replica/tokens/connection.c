@@ -106,7 +106,8 @@ static void make_room(struct token_server *ts)
     }
     token_server_complain(
         ts,
-        "a connection is closed, since this member takes only %zu connections with access tokens",
+        "a connection is closed, since this member takes only %zu connections with access tokens: "
+        "spread them over more members, or raise its limit of open files if that is below 40,000",
         ts->max_connections);
     if (loser)
         connection_end(ts, loser);

@@ -171,7 +171,8 @@ static void begin(struct token_server *ts, struct connection *conn, uint64_t siz
     if (reserved && !token_concerns(&t->rules, TOKEN_HISTORY, "")) {
         connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OUTSIDE, "");
     } else if (size > TOKEN_REQUEST_MAX) {
-        connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER, "a request may have at most 80M");
+        connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER,
+                          "a request may have at most 80M: publish fewer files at once");
     } else if (t->uploads + reserved > TOKEN_REQUEST_MAX ||
                ts->uploads + reserved > MEMBER_BYTES_MAX) {
         connection_send(ts, conn, ANSWER(REPLY, reply, &busy));

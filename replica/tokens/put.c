@@ -47,7 +47,8 @@ static void finish(struct token_server *ts, struct put *put, int err)
         connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OUTSIDE, "");
     else if (conn && err == QE_2BIG)
         connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER,
-                          "the token has 2,000 announcements already, which is the limit");
+                          "the token has 2,000 announcements already, which is the limit: end "
+                          "some, or use another token");
     else if (conn && err == QE_RANGE)
         connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER,
                           "earlier runs of quorumfs announce have left more than 10,000 "

@@ -150,7 +150,7 @@ int store_stage_verify(const char *dir, const char *name, const struct store_cop
     if (!err)
         err = make_durable(dir, path);
     if (err)
-        why_set(why, err, "the copy \"%s\" is not what was sent: %s", name,
+        why_set(why, err, "the copy \"%s\" of the database is not what was sent by the other machine: %s", name,
                 damage.len ? buf_cstr(&damage) : s && s->conn.msg[0] ? s->conn.msg : qfs_strerror(err));
     buf_fini(&damage);
     if (s)

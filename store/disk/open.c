@@ -148,7 +148,7 @@ int store_open_as(const struct store_options *options, const struct current *cur
         s->reader_cache_bytes = options->reader_cache_bytes ? options->reader_cache_bytes : 8 << 20;
         s->wal_limit_frames = wal_limit / WAL_FRAME_SIZE;
         if (access(s->path, F_OK))
-            err = why_set(why, QE_CORRUPT, "\"%s\" is missing, although \"%s/CURRENT\" names it", s->path, s->dir);
+            err = why_set(why, QE_CORRUPT, "\"%s\" is missing, although \"%s/CURRENT\" names it as the database in use", s->path, s->dir);
         else
             err = store_open_database(s, cur, why);
     }

@@ -60,10 +60,10 @@ static int check_header(const char *from, const uint8_t *h, ssize_t len, int64_t
     int64_t pages;
 
     if (len < HEADER || memcmp(h, magic, sizeof magic) || be32(h + 68) != STORE_APPLICATION_ID || (h[16] << 8 | h[17]) != PAGE)
-        return why_set(why, QE_FORMAT, "\"%s\" is not a snapshot of quorumfs", from);
+        return why_set(why, QE_FORMAT, "\"%s\" is not a snapshot of quorumfs: give a file that quorumfs backup has written", from);
     pages = be32(h + 28);
     if (pages * PAGE != size)
-        return why_set(why, QE_CORRUPT, "\"%s\" is truncated or damaged: it has %" PRId64 " bytes, and should have %" PRId64, from, size, pages * PAGE);
+        return why_set(why, QE_CORRUPT, "\"%s\" is truncated or damaged: it has %" PRId64 " bytes, and should have %" PRId64 "; use another copy or backup", from, size, pages * PAGE);
     if (h[18] != 1 && wal_bytes(from) != 0) /* it is whole only when its WAL has been copied into it */
         return why_set(why, QE_INVAL, "\"%s\" has a WAL file beside it, so it may be in use: copy .quorum/snapshot.db, or stop "
                                       "the member first", from);

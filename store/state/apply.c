@@ -381,7 +381,7 @@ static int apply_entry(struct store *s, const struct store_entry *e)
     int err = entry_open(e->data.data, e->data.len, s->cluster_id, &v);
 
     if (err)
-        snprintf(s->conn.msg, sizeof s->conn.msg, "log entry %" PRIu64 " is damaged, foreign or of a newer format", e->index);
+        snprintf(s->conn.msg, sizeof s->conn.msg, "log entry %" PRIu64 " is damaged, from a foreign cluster, or written by a newer release", e->index);
     if (!err)
         err = take_time(s, v.time_ns);
     allowance_begin_entry(s);
@@ -393,12 +393,12 @@ static int apply_entry(struct store *s, const struct store_entry *e)
         if (!err)
             err = command_decode(s->arena, bytes, &cmd);
         if (err)
-            snprintf(s->conn.msg, sizeof s->conn.msg, "command %" PRIu32 " of log entry %" PRIu64 " cannot be understood", i, e->index);
+            snprintf(s->conn.msg, sizeof s->conn.msg, "command %" PRIu32 " of log entry %" PRIu64 " cannot be understood: it is damaged, or was written by a newer release", i, e->index);
         else if (!allowance_take(s, &cmd))
             err = apply_command(s, e->index, v.term, &cmd);
     }
     if (!err && v.pos != v.end) {
-        snprintf(s->conn.msg, sizeof s->conn.msg, "log entry %" PRIu64 " has extra data after its commands", e->index);
+        snprintf(s->conn.msg, sizeof s->conn.msg, "log entry %" PRIu64 " has extra data after its commands: it is damaged, or was written by a newer release", e->index);
         err = QE_CORRUPT;
     }
     if (!err)

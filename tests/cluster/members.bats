@@ -125,7 +125,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     rm "$QFS_ROOT/d1/quorumfs.conf"
     "$QUORUMFS" mount "$QFS_ROOT/d1" "$QFS_ROOT/m1" --timeout 500ms 2>"$QFS_ROOT/out" 3>&-
     same "said" "$(cat "$QFS_ROOT/out")" \
-        "quorumfs: warning: member 1 has no network, and the cluster has others: its setting listen is empty; the others look for it at \"$(address 1)\""
+        "quorumfs: warning: member 1 has no network, and the cluster has others: its setting listen is empty; the others look for it at \"$(address 1)\", so set listen in quorumfs.conf and restart it"
     health_has 1 '^this member has no network: its setting listen is empty$'
     umount "$QFS_ROOT/m1"
     wait_until 10 flock -n "$QFS_ROOT/d1/lock" true

@@ -338,10 +338,10 @@ static int check_type(struct comparison *k, const char *path, mode_t type)
                            DEPTH_MAX);
     if (!type || type == S_IFREG || type == S_IFDIR || type == S_IFLNK)
         return 0;
-    return client_fail(
-        k->c,
-        "\"%s\" is not a file, directory or symbolic link, and the tree cannot store other types",
-        name_for_message(k->c, k->new, path));
+    return client_fail(k->c,
+                       "\"%s\" is not a file, directory or symbolic link, and the tree cannot "
+                       "store other types: remove it from the source, or use --exclude",
+                       name_for_message(k->c, k->new, path));
 }
 
 /* A pattern with a slash before its end is one for the path from the top of the source. Any other

@@ -110,7 +110,11 @@ static int explain(struct client *c, int64_t after, int error)
     if (error == ENOENT)
         return endpoint_too_old(c);
     if (error == ESTALE)
-        return client_fail(c, "the changes after revision %" PRId64 " have been compacted", after);
+        return client_fail(c,
+                           "the changes after revision %" PRId64
+                           " have been compacted: begin at a later revision; the setting retain "
+                           "says how much history is kept",
+                           after);
     return client_fail(c, "cannot read %s/log: %s", endpoint_control_name(c),
                        client_strerror(error));
 }

@@ -547,7 +547,8 @@ static int open_mirror(struct follower *f)
     if (!status && f->plain.needs_reload && *f->mirror.good)
         note_all_changed(f);
     if (!status && interrupted && !go_back(f, NULL)) {
-        client_warn("the last switch to a new revision was interrupted, and undoing it failed: %s",
+        client_warn("the last switch to a new revision was interrupted, and undoing it failed: %s; "
+                    "check the local files and the service that uses them",
                     buf_cstr(c->why));
         buf_clear(c->why);
     }

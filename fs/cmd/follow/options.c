@@ -33,7 +33,7 @@ static int take_plain(struct client *c, struct follow_options *out)
     if (out->preserves && !c->option[CLIENT_PLAIN])
         return client_usage(c, "--preserve needs --plain");
     return c->option[CLIENT_STATE] && !*c->option[CLIENT_STATE]
-               ? client_usage(c, "--state is empty")
+               ? client_usage(c, "--state is empty: give it a directory")
                : 0;
 }
 

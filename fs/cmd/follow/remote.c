@@ -137,7 +137,8 @@ static void warn_of_expiry(struct remote *r)
         (until_s == r->warned_until_s && now_s < r->warned_s + REPEAT_S))
         return;
     client_warn("this follower's secret of the token \"%s\" expires at %s, and it gets no changes "
-                "after that",
+                "after that: give it the token's newest file, or extend the token with quorumfs "
+                "token update NAME --for TIME",
                 r->conn.token.name, token_time_text(r->source.c, until_s));
     r->warned_s = now_s;
     r->warned_until_s = until_s;
@@ -242,7 +243,8 @@ static int64_t find_hurried(struct source *s, int64_t runs)
         qfr__reply__free_unpacked(reply, NULL);
     }
     if (log.after < log.last)
-        client_warn("cannot learn whether a change was published with --now: %s",
+        client_warn("cannot learn whether a change was published with --now: %s; the follower's "
+                    "delay may apply to it",
                     buf_cstr(s->c->why));
     buf_clear(s->c->why);
     r->may_hide_hurried = false;

@@ -113,7 +113,9 @@ static void find_client(struct rpc_call *call, const char *token)
         return;
     }
     if (!err && !conn_admit(call->conn)) {
-        api_complain(server, "refused %s: there are %zu connections already",
+        api_complain(server,
+                     "refused %s: there are %zu connections already, which is the limit; spread "
+                     "the clients over more members",
                      call->conn->caller.from, call->wire->limits.connections);
         err = QE_BUSY;
     }

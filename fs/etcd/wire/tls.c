@@ -219,7 +219,8 @@ int tls_server_open(struct api_wire *wire, const char *url, struct buf *why)
     struct tls_server *server;
 
     if (!*wire->server->opt->etcd_cert) {
-        buf_printf(why, "\"%s\" has https, but etcd-cert is not set", url);
+        buf_printf(why, "\"%s\" has https, but etcd-cert is not set: set etcd-cert and etcd-key",
+                   url);
         return QE_INVAL;
     }
     server = wire->tls = calloc(1, sizeof *server);

@@ -188,7 +188,7 @@ int device_mount(struct fs *fs, bool replaces, struct buf *why)
     if (geteuid() == 0) {
         err = device_mount_root(fs, replaces, why);
     } else if (fuse_session_mount(fs->se, fs->opt->mountpoint)) {
-        buf_printf(why, "cannot mount on \"%s\": fusermount3 (package fuse3) refused", fs->opt->mountpoint);
+        buf_printf(why, "cannot mount on \"%s\": fusermount3 (package fuse3) refused; check that this user owns the mount point, and that /etc/fuse.conf has user_allow_other if you use allow_other", fs->opt->mountpoint);
         err = QE_IO;
     } else {
         err = device_attach(fs, fuse_session_fd(fs->se));

@@ -27,7 +27,8 @@ void features_lack(struct fs *fs, enum lack lack)
         [LACKS_SPLICE] =
             "an event stream that is read by sendfile or splice may block its pipe until the first "
             "event: Linux is older than 6.6, and the daemon cannot inspect the reading program",
-        [LACKS_KEEPER] = "the next restart ends this mount: its process qfs-linger is gone",
+        [LACKS_KEEPER] = "the next restart ends this mount: its process qfs-linger is gone, so "
+                         "programs will have to open their files again then",
         [LACKS_HELPERS] = "the helper process qfs-helpers is stopped, so inotify may be silent and "
                           "archives are not unpacked: send it SIGCONT",
     };

@@ -210,7 +210,7 @@ static int clear_mount(const char *path, const char *dir, bool *kept, struct buf
         if (kept && dir && (*kept = handover_is_offered(dir, at.major, at.minor))) /* its daemon has ended just now */
             return 0;
         if (err != ENOTCONN) {
-            buf_printf(why, err == ETIMEDOUT ? "\"%s\" is busy: a quorumfs that does not answer is mounted there"
+            buf_printf(why, err == ETIMEDOUT ? "\"%s\" is busy: a quorumfs that does not answer is mounted there; if its daemon hangs, kill it and mount again"
                                              : "\"%s\" is busy: a quorumfs is mounted there already", path);
             return QE_BUSY;
         }
@@ -316,9 +316,9 @@ int preflight_apart(const char *dir, const char *mountpoint, struct buf *why)
     if (!strcmp(dir, mountpoint))
         buf_printf(why, "data directory and mount point are the same: \"%s\"", dir);
     else if (is_below(mountpoint, dir))
-        buf_printf(why, "mount point \"%s\" lies below data directory \"%s\"", mountpoint, dir);
+        buf_printf(why, "mount point \"%s\" lies below data directory \"%s\": neither may be inside the other", mountpoint, dir);
     else if (is_below(dir, mountpoint))
-        buf_printf(why, "data directory \"%s\" lies below mount point \"%s\"", dir, mountpoint);
+        buf_printf(why, "data directory \"%s\" lies below mount point \"%s\": neither may be inside the other", dir, mountpoint);
     else
         return 0;
     return QE_INVAL;

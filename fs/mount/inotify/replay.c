@@ -153,7 +153,7 @@ static void add(struct replay *r, const struct replay_item *from, const char *na
         return;
     replay_item_free(item);
     r->stats.failed++;
-    log_warn("replay", "out of memory: inotify watchers are not told of revision %lld", (long long)from->rev);
+    log_warn("replay", "out of memory: inotify watchers are not told of revision %lld, so restart them", (long long)from->rev);
 }
 
 void replay__add(struct replay *r, const struct replay_item *from, const char *name, size_t len, const char *old, size_t old_len)

@@ -193,8 +193,11 @@ void writers_restore(struct fs *fs, int fd, writers_open_cb open_file)
         writer_record_fini(&r);
     }
     if (err)
-        log_warn("linger", "cannot take over the uncommitted writes of the last daemon: %s",
+        log_warn("linger",
+                 "cannot take over the uncommitted writes of the last daemon: %s; check the files "
+                 "that were open for writing during the restart",
                  qfs_strerror(err));
     if (ftruncate(fd, sizeof *book))
-        log_warn("linger", "cannot free the memory that held uncommitted writes over the restart");
+        log_warn("linger", "cannot free the memory that held uncommitted writes over the restart; "
+                           "this only wastes memory");
 }

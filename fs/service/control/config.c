@@ -117,7 +117,7 @@ int control__read_compact(const struct service *sv, const char *child, struct bu
 static int command_wipe(const struct store_glance *g, struct control_command *cmd, struct buf *why)
 {
     if (g->level < STORE_WIPE_LEVEL) {
-        buf_printf(why, "wipe needs level %d, and the cluster is at level %d", STORE_WIPE_LEVEL, (int)g->level);
+        buf_printf(why, "wipe needs level %d, and the cluster is at level %d: upgrade all members, then raise it with quorumfs config set level N", STORE_WIPE_LEVEL, (int)g->level);
         return QE_NOTSUP;
     }
     cmd->op = (struct store_op){.kind = STORE_OP_COMPACT, .flags = STORE_COMPACT_WIPE};

@@ -296,7 +296,10 @@ static int check_limits(struct request *r, const Qfr__Change *x)
         return QE_2BIG;
     }
     if (*x->message && g.level < STORE_AUTHOR_LEVEL) {
-        buf_printf(&r->why, "a message and --now need level %d of the cluster", STORE_AUTHOR_LEVEL);
+        buf_printf(&r->why,
+                   "a message and --now need level %d of the cluster: upgrade all members, then "
+                   "raise it with quorumfs config set level N",
+                   STORE_AUTHOR_LEVEL);
         return QE_NOTSUP;
     }
     if (strlen(x->command) > 15 || x->command[strspn(x->command, "abcdefghijklmnopqrstuvwxyz")] ||

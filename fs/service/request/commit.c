@@ -192,7 +192,8 @@ int commit_grant_lease(struct request *r, const struct store_command *as, int64_
     op.name = (struct store_bytes){name, strlen(name)};
     err = r->token ? store_leases(r->sv.reader, census.prefix, count_lease, &census) : 0;
     if (!err && census.n == LEASES_OF_TOKEN_MAX) {
-        buf_printf(&r->why, "the token has 10,000 files with a TTL already, which is the limit");
+        buf_printf(&r->why, "the token has 10,000 files with a TTL already, which is the limit: "
+                            "wait until some expire, or use another token");
         return QE_NOSPC;
     }
     if (!err)

@@ -26,8 +26,9 @@ struct lister {
 
 static int too_large(struct lister *l)
 {
-    buf_printf(&l->r->why, "without a mount, a command can list at most 100,000 names and 64M, "
-                           "with paths of up to 4095 bytes");
+    buf_printf(&l->r->why,
+               "without a mount, a command can list at most 100,000 names and 64M, "
+               "with paths of up to 4095 bytes: name a smaller directory, or use a mount");
     return QE_FBIG;
 }
 

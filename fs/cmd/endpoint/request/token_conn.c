@@ -107,9 +107,9 @@ static int explain(struct token_conn *conn, int err, const char *failures)
                            conn->token.name);
     if (err != QE_NOENT)
         return client_fail(conn->c, "%s", failures);
-    client_explain(conn->c,
-                   "the members do not know this token: it was revoked, has expired, or its "
-                   "file on the members is invalid");
+    client_explain(
+        conn->c, "the members do not know this token: it was revoked, has expired, or its "
+                 "file on the members is invalid; quorumfs token list on a member shows its state");
     return CLIENT_EXIT_TOKEN;
 }
 

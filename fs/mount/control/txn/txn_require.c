@@ -357,7 +357,7 @@ int txn_require(struct txn *t, const struct perm *who, const char *line, struct 
 
     assert(t->state == TXN_OPEN && !strchr(line, '\n'));
     if (t->require.len + strlen(line) > TXN_REQUIRE_BYTES_MAX || t->conditions.len / sizeof c >= TXN_READS_MAX) {
-        buf_printf(why, "the transaction has too many conditions");
+        buf_printf(why, "the transaction has too many conditions: use fewer, or split the transaction");
         return QE_2BIG;
     }
     err = take_line(t, who, &l, &c);
