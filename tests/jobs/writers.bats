@@ -219,6 +219,16 @@ end_session() { # while the daemon is away
     holds "$T/f" old
 }
 
+@test "the log says that saved writes are lost if the mount cannot be reused" {
+    A open 3 "$T/f" wt
+    A write 3 new
+    restart HUP -o noexec
+    expect_log 'other mount options; its uncommitted writes are lost'
+    A fails ENOTCONN close 3
+    holds "$T/f" old
+    daemon_stop && daemon_start
+}
+
 # bats test_tags=slow
 @test "0.7.0 drops the saved writes, and the way forward does not bring them back" {
     may_drop

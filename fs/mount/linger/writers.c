@@ -105,6 +105,11 @@ void writers_save(struct fs *fs, int fd)
 
 /* ---- The next daemon ---- */
 
+bool writers_are_saved(const struct notebook *book)
+{
+    return book->writers.generation == book->generation + 1 && book->writers.end > sizeof *book;
+}
+
 /* Writes that were made under a lock must not be committed after its end, since they would
  * overwrite those of the next holder. */
 static bool may_go_on(struct notebook *book, const struct writer_record *r, const struct note *n)

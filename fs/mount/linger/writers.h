@@ -11,6 +11,8 @@
 
 /* `fd` is the notebook's. No request may be served afterwards. */
 void writers_save(struct fs *fs, int fd);
+/* Whether the last daemon has saved any. It is for a notebook that has not been taken over. */
+bool writers_are_saved(const struct notebook *book);
 
 /* Makes the open file of a note, without its cursor and draft. NULL: out of memory. */
 typedef struct handle *(*writers_open_cb)(struct fs *fs, struct inode *in, struct note *n);
