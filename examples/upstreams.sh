@@ -37,9 +37,18 @@ print_servers() {
     [ -d "$1" ] # An unmount makes the files look as if they had gone.
 }
 
+is_in_tree() { # is_in_tree PATH, which need not exist
+    local above
+    above=$(realpath -m -- "$1") || return
+    until [ -d "$above/.quorum" ]; do
+        [ -n "$above" ] || return 1
+        above=${above%/*}
+    done
+}
+
 # is_unknown SERVICES NAME: the tree is there, but the service has no directory yet.
 is_unknown() {
-    [[ $(LC_ALL=C stat "$1/$2" 2>&1) == *': No such file or directory' ]] && [[ -d $1 || -d $(dirname "$1")/.quorum ]]
+    [[ $(LC_ALL=C stat "$1/$2" 2>&1) == *': No such file or directory' ]] && { [ -d "$1" ] || is_in_tree "$1"; }
 }
 
 update() {
@@ -67,6 +76,6 @@ case ${1:-} in
     *)
         [ $# -ge 3 ] || { echo "usage: $0 SERVICES NAME OUT [COMMAND...]" >&2; exit 2; }
         mkdir -p "$1/$2"
-        export -f read_address print_servers is_unknown update
+        export -f read_address print_servers is_in_tree is_unknown update
         exec "$(dirname "$0")/on-change.sh" "$1/$2" bash -eo pipefail -c 'update "$@"' update "$@" ;;
 esac

@@ -161,6 +161,7 @@ END
     PATH=$S/bin:$PATH fails_with 'timed out' "$QFS_EXAMPLES/upstreams.sh" --once . topic "$S/list"
     fails_with 'No such file' "$QFS_EXAMPLES/upstreams.sh" --once "$S/unmounted" topic "$S/list"
     "$QFS_EXAMPLES/upstreams.sh" --once . unknown "$S/list"
+    "$QFS_EXAMPLES/upstreams.sh" --once no/services/yet unknown "$S/list"
     absent "$S/list"
 }
 
