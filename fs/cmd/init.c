@@ -314,7 +314,7 @@ static int look_at_owner(const struct fs_options *o, struct buf *why)
     if (!take_owner(o, &(struct replica_init){0}))
         buf_printf(why, "bad value \"%s\" for --owner: allowed is UID:GID, like 0:0", o->owner);
     else if (o->owner && (*o->join || *o->from))
-        buf_printf(why, "--owner and %s exclude each other: that tree has an owner already", *o->join ? "--join" : "--from");
+        buf_printf(why, "--owner and %s exclude each other: that tree has an owner already, so leave out --owner", *o->join ? "--join" : "--from");
     else
         return 0;
     return OPTS_EXIT_USAGE;

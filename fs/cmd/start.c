@@ -42,8 +42,10 @@ static int look_at_dir(struct fs_options *o, struct buf *why)
         o->create = false;
         break;
     case REPLICA_DIR_FOREIGN:
-        buf_printf(why, "\"%s\" is not a data directory of quorumfs: it holds \"%s\"", o->dir,
-                   what.len ? buf_cstr(&what) : "something else");
+        buf_printf(why,
+                   "\"%s\" is not a data directory of quorumfs: it holds \"%s\"; check the path, "
+                   "or choose an empty directory",
+                   o->dir, what.len ? buf_cstr(&what) : "something else");
         err = QE_NOTEMPTY;
         break;
     case REPLICA_DIR_JOINING:

@@ -198,7 +198,7 @@ has_written() { # has_written FILE TEXT: what another member reads when B is don
     printf '#!/bin/sh\nexec unshare --pid --fork --kill-child "%s" "$@"\n' "$QUORUMFS" >"$program"
     chmod +x "$program"
     ASAN_OPTIONS+=:detect_leaks=0 # the leak check would look for its process under another number
-    allow_log 'a program that writes is in another pid namespace'
+    allow_log 'a program that writes to the mount is in another pid namespace'
     mkdir "$M1/$T"
     for id in 2 3; do
         member_stop "$id"

@@ -499,7 +499,7 @@ tokens() { quorumfs token "$@" --mount "$M1"; }
 @test "follow of a file, and without a place for its state: --plain, and --state" {
     one_member
     published
-    says 1 'give --plain. If DIR is to be that file, first remove the empty directory' \
+    says 1 'give --plain. If the destination is meant as a file name, first rmdir' \
         follows conf/a a
     rmdir a
     follows conf/a a --plain
@@ -580,7 +580,7 @@ tokens() { quorumfs token "$@" --mount "$M1"; }
     install -d -m 700 -o 1234 "$M1/private"
     install -d -o 1234 "$M1/private/keys" live
     install -m 644 /dev/null "$M1/private/keys/key"
-    says 0 'use --mode, or put "keys" into a private one' follows private/keys keys
+    says 0 'use --mode, or put "keys" into a private directory' follows private/keys keys
     is_quiet follows private/keys keys --mode 600
     same mode "$(stat -Lc %a keys/key)" 600
 

@@ -352,7 +352,7 @@ to_full_disk() { "$@" >/dev/full; }
     one_member
     mkdir -m 700 "$M1/secret" && mkdir "$M1/secret/db" && echo one >"$M1/secret/db/a"
     ln -s secret/db "$M1/link" && chown -h 1234 "$M1/link"
-    says 1 'which others may not enter: make it as root' quorumfs follow "$M1/link" live --once
+    says 1 'enter: to allow that, create the link as root' quorumfs follow "$M1/link" live --once
     ln -sfn secret/db "$M1/link"
     quorumfs follow "$M1/link" live --once
     holds live/a 'one\n'

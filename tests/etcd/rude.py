@@ -213,7 +213,10 @@ def messages() -> None:
         (message(b"\x0a\x05ab"), bad + "it is not a protobuf message of that type"),
         (message(b"abcdef")[:-1], bad + "it is cut off"),
         (b"", bad + "the call has no message"),
-        (b"\1\0\0\0\0", "12 quorumfs: compressed messages are not supported"),
+        (
+            b"\1\0\0\0\0",
+            "12 quorumfs: compressed messages are not supported: turn compression off",
+        ),
         (message(b"\x78\0" * 600000), TOO_LARGE),  # each field takes memory
         (message(delimited(15, bytes(MIB))), "0"),
     ]:

@@ -61,7 +61,7 @@ refused() { fails_with "$1" quorumfs serve "$DIR" "${@:2}" && absent "$DIR"; }
     ctl put /k v
     same "health" "$(ETCD=$pages series quorumfs_healthy)" 1
     has "$(ETCD=$pages get /readyz)" ok
-    has "$(ETCD=$pages post kv/range '{"key":"L2s="}' -w '%{http_code}')" 'only metrics and probes"}404'
+    has "$(ETCD=$pages post kv/range '{"key":"L2s="}' -w '%{http_code}')" 'use a URL of the setting etcd"}404'
     ETCD=$pages fails_with 'only metrics and probes' ctl get /k
     fails_with 'etcd-metrics needs' quorumfs mount "$S/other" "$MNT" --etcd-metrics "http://$pages"
 }

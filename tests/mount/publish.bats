@@ -170,7 +170,7 @@ revision $(rev): 1 added, 0 changed, 0 removed"
 @test "a private content does not go into another user's file that all may read" {
     mkdir -m 777 app app/open && echo public >app/key && chmod 666 app/key
     mkdir -m 700 "$S/src/open" && (umask 077 && echo secret >"$S/src/key") && chown -R 1234 "$S/src"
-    fails_with 'a content of the mode 0600 to more users' as_user publish "$S/src" app
+    fails_with 'content that had the mode 0600 to more users' as_user publish "$S/src" app
     holds app/key 'public\n'
     echo public >"$S/src/key"
     as_user publish "$S/src" app 2>"$S/said"
@@ -226,7 +226,7 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     good=$(rev)
     rm -r key keys own
     umask 027 # an old revision has not got its mode from this
-    fails_with 'a content of the mode 0640 to more users' as_user rollback key "$good"
+    fails_with 'content that had the mode 0640 to more users' as_user rollback key "$good"
     fails_with 'keys/k" to more users' as_user rollback keys "$good"
     as_user rollback own/k "$good"
     same "what is back" "$(echo *)" own

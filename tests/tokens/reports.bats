@@ -134,7 +134,7 @@ expire() { date -ud "$2" +'until %FT%TZ' >>"$M1/.quorum-parts/$1"; }
     quorumfs publish src "$tree" --wait
     report 0 n49 refused || true
     echo 3 >src/conf
-    fails_with 'too many followers to hear them all' quorumfs publish src "$tree" --wait
+    fails_with 'more followers than it can keep track of' quorumfs publish src "$tree" --wait
     fails_with 'more followers than it can keep track of' quorumfs rollout "$tree"
     for i in {1..48}; do echo "n$i" >"$file"; done
     quorumfs rollout "$tree"

@@ -40,7 +40,8 @@ static int write_compact(struct client *c, const char *text)
     if (!error)
         return 0;
     if (error == ETIMEDOUT)
-        return client_fail(c, "the history may still be compacted: there was no answer in time");
+        return client_fail(c, "the history may still be compacted: there was no answer in time; "
+                              "check with quorumfs control status");
     endpoint_ask_why(c, "compact");
     return client_fail(c, "cannot compact the history: %s",
                        c->reason && error != EACCES ? c->reason : readers_strerror(error));

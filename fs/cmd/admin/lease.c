@@ -98,7 +98,9 @@ int client_lease_revoke(struct client *c)
     if (is_gone(error))
         return client_fail(c, "there is no lease \"%s\": quorumfs lease list shows all", name);
     if (error == ETIMEDOUT)
-        return client_fail(c, "the lease \"%s\" may still be revoked: there was no answer in time",
+        return client_fail(c,
+                           "the lease \"%s\" may still be revoked: there was no answer in time; "
+                           "check with quorumfs lease list",
                            name);
     if (error)
         return client_fail(c, "cannot revoke the lease \"%s\": %s", name,

@@ -68,8 +68,10 @@ static int carry_out(struct client *c, const struct listed_member *m,
     const int error = write_patiently(c, m, change);
 
     if (error == ETIMEDOUT)
-        return client_fail(c, "%s may still become %s: there was no answer in time", name,
-                           change->outcome);
+        return client_fail(
+            c,
+            "%s may still become %s: there was no answer in time; check with quorumfs member list",
+            name, change->outcome);
     if (error)
         return client_fail(c, "cannot make %s %s: %s", name, change->outcome,
                            error == EBUSY ? change->if_busy : readers_strerror(error));

@@ -197,7 +197,10 @@ static int remove_member(struct client *c, const struct listed_member *m)
                            "another change is under way (see quorumfs status)",
                            name);
     case ETIMEDOUT:
-        return client_fail(c, "%s may still be removed: there was no answer in time", name);
+        return client_fail(
+            c,
+            "%s may still be removed: there was no answer in time; check with quorumfs member list",
+            name);
     default:
         return client_fail(c, "cannot remove %s: %s", name, client_strerror(error));
     }

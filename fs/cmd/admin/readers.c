@@ -179,7 +179,10 @@ int readers_remove(struct client *c, const struct listed_reader *reader)
         dry ? 0 : endpoint_write(c, "readers", client_format(c, "remove %s", reader->id));
 
     if (error == ETIMEDOUT)
-        return client_fail(c, "%s may still be removed: there was no answer in time", name);
+        return client_fail(c,
+                           "%s may still be removed: there was no answer in time; check with "
+                           "quorumfs status --readers",
+                           name);
     if (error)
         return client_fail(c, "cannot remove %s: %s", name,
                            error == ENOENT ? "it is gone already" : client_strerror(error));

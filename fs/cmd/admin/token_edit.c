@@ -144,7 +144,9 @@ static void warn_of_path(struct client *c, const char *path, bool must_exist)
             client_warn("there is no \"%s\" in the tree yet", path);
         if (error || !S_ISLNK(st.st_mode))
             continue;
-        client_warn("\"%s\" is a symbolic link, which a token does not follow", way);
+        client_warn("\"%s\" is a symbolic link, which a token does not follow: give the token the "
+                    "path of its target",
+                    way);
         break;
     }
     side_close(&tree);

@@ -62,7 +62,7 @@ __attribute__((noreturn)) static void page(const char *pager, int input, pid_t c
     signal(SIGQUIT, SIG_IGN);
     status = run_shell(pager, input);
     if (status == EXIT_CANNOT_RUN || status == EXIT_NOT_FOUND) {
-        client_warn("cannot run the pager \"%s\"", pager);
+        client_warn("cannot run the pager \"%s\", so the output is printed directly", pager);
         (void)run_shell("exec cat", input);
     }
     close(input);

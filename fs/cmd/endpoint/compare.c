@@ -121,8 +121,9 @@ int compare_unreadable(struct comparison *k, const struct side *s, const char *p
 
     if (!k->lenient || error != EACCES)
         return client_fail(k->c, "cannot read \"%s\": %s", name,
-                           error == ESTALE ? "its revision has just been compacted"
-                                           : client_strerror(error));
+                           error == ESTALE
+                               ? "its revision has just been compacted; try again with a newer one"
+                               : client_strerror(error));
     client_warn("cannot read \"%s\": %s", name, strerror(error));
     k->unread++;
     return 0;

@@ -115,7 +115,7 @@ static int check_name(struct walk *w, const struct change *x)
         return client_fail(
             e->k->c,
             "nothing was changed: \"%s\" would have the owner %u, the group %u and "
-            "the mode %04o, and so show a content of the mode %04o to more users; %s",
+            "the mode %04o, and so show content that had the mode %04o to more users; %s",
             x->path, is.st_uid, is.st_gid, is.st_mode & 07777, wanted.st_mode & 07777, remedy(e));
     if (is.st_uid != geteuid())
         client_warn(

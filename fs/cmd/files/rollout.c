@@ -670,10 +670,11 @@ static int conclude(struct rollout *r)
                            refused ? "was refused" : "was not taken in time");
     for (size_t i = 0; i < r->known.n; i++)
         if (r->known.list[i].silence == SILENCE_OVERFLOW && decides(r, &r->known.list[i]))
-            return client_fail(r->c,
-                               "revision %" PRId64
-                               " is not confirmed (%s has too many followers to hear them all)",
-                               r->rev, r->known.list[i].host);
+            return client_fail(
+                r->c,
+                "revision %" PRId64
+                " is not confirmed (%s has more followers than it can keep track of)",
+                r->rev, r->known.list[i].host);
     if (first_in(r, FOLLOWER_RUNS, false))
         return 0;
     if (other && (!deciding || other->state == FOLLOWER_RUNS))

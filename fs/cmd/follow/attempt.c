@@ -50,13 +50,13 @@ static int open_tree(struct follower *f, int64_t rev, struct attempt *a)
     if (error && error != ENOENT)
         return compare_unreadable(&a->k, &a->new, s->path, error);
     if (error || !(S_ISDIR(st.st_mode) || (f->plain.c && S_ISREG(st.st_mode))))
-        return client_fail(f->c, "there is no %s \"%s\" in the tree%s",
-                           f->plain.c ? "file or directory" : "directory",
-                           *s->path ? s->path : f->c->words[0],
-                           !error && S_ISREG(st.st_mode)
-                               ? "; to follow a single file, give --plain. If DIR is to be that "
-                                 "file, first remove the empty directory that is there now"
-                               : "");
+        return client_fail(
+            f->c, "there is no %s \"%s\" in the tree%s",
+            f->plain.c ? "file or directory" : "directory", *s->path ? s->path : f->c->words[0],
+            !error && S_ISREG(st.st_mode)
+                ? "; to follow a single file, give --plain. If the destination is meant as a file "
+                  "name, first rmdir the empty directory of that name"
+                : "");
     if (!f->opt.file_mode && (!f->c->option[CLIENT_ONCE] || !*f->mirror.good))
         modes_warn_of_parent(f, &a->new, st.st_mode);
     status = f->plain.c ? plain_find_root(&f->plain, S_ISREG(st.st_mode), &name) : 0;

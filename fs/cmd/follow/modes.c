@@ -21,7 +21,7 @@ void modes_warn_of_parent(struct follower *f, struct side *tree, mode_t mode)
         f->has_warned_of_parent = !side_stat(tree, above, &e, &st) && !(st.st_mode & S_IXOTH);
         if (f->has_warned_of_parent)
             client_warn("in the tree, \"%s\" keeps other users out of \"%s\", but the copy "
-                        "lacks that directory: use --mode, or put \"%s\" into a private one",
+                        "lacks that directory: use --mode, or put \"%s\" into a private directory",
                         above, path, f->c->words[1]);
     }
 }

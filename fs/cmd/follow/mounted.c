@@ -71,7 +71,7 @@ static int check_link(struct client *c, const char *link, const char *path)
             dir.st_uid != st.st_uid && !(dir.st_mode & S_IXOTH))
             return client_fail(c,
                                "the link \"%s\" of uid %u leads into \"%s\", which others may "
-                               "not enter: make it as root",
+                               "not enter: to allow that, create the link as root",
                                link, st.st_uid, above);
     }
     return 0;
@@ -340,7 +340,8 @@ static void report(struct source *s, const struct follower_report *r)
 
     if (error && error != m->report_error)
         client_warn("quorumfs rollout will not know of this follower: %s",
-                    error == ENOSPC   ? "this machine has too many followers"
+                    error == ENOSPC
+                        ? "this machine has too many followers; let some use an access token"
                     : error == ENOENT ? "the mount is gone, or is of an older release"
                                       : client_strerror(error));
     m->report_error = error;

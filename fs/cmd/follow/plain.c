@@ -115,7 +115,8 @@ int plain_find_root(struct plain *p, bool is_file, const char **name)
     if (trees_mount_of(c, root))
         return client_fail(c, "\"%s\" is in a quorumfs: DIR has to be a local directory", root);
     if (!lstat(client_format(c, "%s/" MIRROR_DATA, root), &st))
-        return client_fail(c, "\"%s\" was filled without --plain: remove it first", root);
+        return client_fail(
+            c, "\"%s\" was filled without --plain: remove it first, or leave out --plain", root);
     if (p->manifest.entries && strcmp(p->manifest.root, root) != 0)
         return client_fail(c,
                            "this follower has written to \"%s\" so far, and would now write to "

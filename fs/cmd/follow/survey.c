@@ -92,5 +92,7 @@ void survey_warn_of_links(struct comparison *k)
                 x->path, buf_cstr(&k->new_bytes));
     }
     if (n > 1)
-        client_warn("%zu more symbolic links lead out of the copy", n - 1);
+        client_warn(
+            "%zu more symbolic links lead out of the copy, and their targets are not copied",
+            n - 1);
 }

@@ -203,7 +203,7 @@ static int read_file(struct client *c, int fd, const char *name, bool with_keys,
                            "delete it in etcd",
                            name, buf_cstr(&image->cut_name));
     if (err == QE_CORRUPT)
-        return client_fail(c, "%s is damaged, or truncated", name);
+        return client_fail(c, "%s is damaged, or truncated: copy or save the snapshot again", name);
     if (err == QE_CRYPTO)
         return client_fail(c, "cannot check %s: %s", name, qfs_strerror(err));
     return err ? client_fail(c, "%s is not a snapshot of etcd 3", name) : 0;

@@ -36,7 +36,9 @@ int keys_check_endpoints(struct remote *side)
         remote_free(response);
         remote_hang_up(&one);
         if (differs)
-            return client_fail(side->c, "%s and %s belong to different clusters",
+            return client_fail(side->c,
+                               "%s and %s belong to different clusters: list only the URLs of one "
+                               "cluster together",
                                side->urls[side->at].text, side->urls[i].text);
     }
     return 0;
@@ -67,7 +69,8 @@ static int step_in_image(struct client *c, struct key_cursor *cursor)
         return 0;
     record = cursor->image->keys[cursor->next++].record;
     cursor->kv = etcdserverpb__key_value__unpack(NULL, record.len, record.data);
-    return cursor->kv ? 0 : client_fail(c, "a key in the snapshot is damaged");
+    return cursor->kv ? 0
+                      : client_fail(c, "a key in the snapshot is damaged: save the snapshot again");
 }
 
 static int step(struct client *c, struct key_cursor *cursor)

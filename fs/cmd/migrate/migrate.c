@@ -219,7 +219,9 @@ static void tell_of_api_2(struct move *m)
     if (m->is_live)
         channel_get_page(&m->old.urls[m->old.at], m->old.tls, "/v2/keys/", &page);
     if (strstr(buf_cstr(&page), "\"nodes\":[") || strstr(buf_cstr(&page), "\"errorCode\":110"))
-        client_warn("left behind: the keys of API 2, which %s still serves", m->old.side);
+        client_warn("left behind: the keys of API 2, which %s still serves; quorumfs has only "
+                    "version 3 of etcd's API",
+                    m->old.side);
     buf_fini(&page);
 }
 

@@ -517,7 +517,7 @@ void opts_list_names(struct buf *out)
 int opts_settle_id(struct fs_options *o, uint32_t member, struct buf *why)
 {
     if (o->id_given && o->id != member) {
-        buf_printf(why, "id = %u was asked for, but \"%s\" holds member %u: the id is fixed when a data directory is made", o->id, o->dir,
+        buf_printf(why, "id = %u was asked for, but \"%s\" holds member %u: the id is fixed when a data directory is made, so leave that setting out", o->id, o->dir,
                    member);
         return QE_INVAL;
     }

@@ -81,7 +81,8 @@ static const struct {
      {RPC_FAILED_PRECONDITION, OWN "quorumfs migrate needs level 6 of the cluster: upgrade all "
                                    "members, then run quorumfs config set level 6"}},
     {AUTH_FILE_FULL,
-     {RPC_FAILED_PRECONDITION, OWN ".etcd-users or .etcd-roles would be larger than 1M"}},
+     {RPC_FAILED_PRECONDITION, OWN ".etcd-users or .etcd-roles would be larger than 1M: delete "
+                                   "unused users, roles or permissions"}},
     {AUTH_FILE_UNFIT,
      {RPC_FAILED_PRECONDITION, OWN "others could read or replace .etcd-users or .etcd-roles, or "
                                    "one of them is not text: fix that on a mount"}},

@@ -86,7 +86,7 @@ static const char *parse_line(char *line, struct user *out)
     uid = lines_trim(uid);
     *out = (struct user){.name = name, .hash = users_is_hash(hash) ? hash : "", .roles = ""};
     if (!*out->hash && strlen(hash) > 1 && *hash != '!' && *hash != '*')
-        return "its HASH is neither one of crypt(3), as from openssl passwd -6, nor *";
+        return "its HASH is neither * nor a crypt(3) hash: create one with openssl passwd -6";
     return *uid ? parse_ids(uid, list, out) : parse_roles(name, list, out);
 }
 
@@ -115,7 +115,7 @@ static void sort(struct users *users, struct buf *faults)
     for (; users->n && all[users->n - 1].is_ambiguous; users->n--)
         users->n_ambiguous++;
     if (users->n_ambiguous && !faults->len)
-        buf_printf(faults, "\"%s\" has several lines, so all of them are ignored",
+        buf_printf(faults, "\"%s\" has several lines, so all of them are ignored: keep only one",
                    all[users->n].name);
 }
 

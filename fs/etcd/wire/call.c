@@ -290,7 +290,8 @@ static int next_grpc(struct rpc_call *call, struct store_bytes *out, struct buf 
         at ? (size_t)at[1] << 24 | (size_t)at[2] << 16 | (size_t)at[3] << 8 | at[4] : 0;
 
     if (at && *at) {
-        call_abort(call, RPC_UNIMPLEMENTED, "quorumfs: compressed messages are not supported");
+        call_abort(call, RPC_UNIMPLEMENTED,
+                   "quorumfs: compressed messages are not supported: turn compression off");
         return QE_AGAIN;
     }
     if (!limits_allow_message(call->wire, len))

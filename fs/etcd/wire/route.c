@@ -288,7 +288,9 @@ void route_call(struct rpc_call *call, const struct request_head *head)
     } else if (wire->closing) {
         call_end(call, RPC_UNAVAILABLE, TEXT_STOPPED);
     } else if (is_kept_out) {
-        call_end(call, RPC_NOT_FOUND, "quorumfs: this port serves only metrics and probes");
+        call_end(
+            call, RPC_NOT_FOUND,
+            "quorumfs: this port serves only metrics and probes: use a URL of the setting etcd");
     } else if (!call->method) {
         refuse_unknown(call, head);
     } else if (call->method->flags & RPC_PAGE && *head->query &&

@@ -132,7 +132,7 @@ static void tell_unseen(struct fs *fs, enum close_unseen why)
     if (fs->unseen[why])
         return;
     fs->unseen[why] = true;
-    log_warn("close", "a program that writes %s: its closes do not wait for the commit, and its incomplete writes are published "
+    log_warn("close", "a program that writes to the mount %s: its closes do not wait for the commit, and its incomplete writes are published "
                       "if it is killed; give the container %s", why == CLOSE_FOREIGN ? "is in another pid namespace" : "may not be inspected",
              why == CLOSE_FOREIGN ? "pid: host (--pid=host)" : "the capability SYS_PTRACE");
 }

@@ -50,10 +50,11 @@ static int answer(fuse_req_t req, struct handle *h, int error)
     const bool failed = error && error != EAGAIN && h->fs->stage == FS_SERVING;
 
     if (failed && !h->fs->locks->told_old_size)
-        log_warn("lock",
-                 "the kernel may have an old size of inode %llu, which is locked: %s; appends "
-                 "without O_APPEND may overwrite data",
-                 (unsigned long long)h->in->ino, strerror(error));
+        log_warn(
+            "lock",
+            "the kernel may have an old size of inode %llu, which is locked: %s; appends "
+            "without O_APPEND may overwrite data, so check that file (find -inum gives its name)",
+            (unsigned long long)h->in->ino, strerror(error));
     h->fs->locks->told_old_size = failed;
     return reply(req, flock_lost(h));
 }

@@ -223,7 +223,7 @@ static void removed_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, 
     (void)rev, (void)ino;
     if (err)
         control__failed(fs, (uid_t)(uintptr_t)data, "members",
-                        err == QE_BUSY ? "the other members would have no healthy majority, or there are none" : qfs_strerror(err));
+                        err == QE_BUSY ? "the other members would have no healthy majority, or there are none (see quorumfs status)" : qfs_strerror(err));
     if (req)
         fuse_reply_err(req, err ? fs_errno(err) : 0);
 }

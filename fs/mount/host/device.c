@@ -195,7 +195,7 @@ int device_mount(struct fs *fs, bool replaces, struct buf *why)
     }
     fs->mounted = !err;
     if (!err && !proc_find_mount(fs->opt->mountpoint, fs->dev, type)) {
-        buf_printf(why, "the new mount on \"%s\" is not in /proc/self/mountinfo", fs->opt->mountpoint);
+        buf_printf(why, "the new mount on \"%s\" is not in /proc/self/mountinfo: check that /proc is mounted, and mount again", fs->opt->mountpoint);
         err = QE_IO;
         device_unmount(fs);
     }

@@ -20,8 +20,8 @@ _Static_assert(FIRST_WARNING + LACKS_N == REPLICA_OWNER_WARNINGS, "each lack has
 void features_lack(struct fs *fs, enum lack lack)
 {
     static const char *const sentences[LACKS_N] = {
-        [LACKS_EVENTS] = "inotify may miss changes: this kernel lacks, or a seccomp filter "
-                         "refuses, statx or utimensat as Linux 5.8 has them",
+        [LACKS_EVENTS] = "inotify may miss changes: it needs Linux 5.8 or later, and no seccomp "
+                         "filter may block statx or utimensat",
         [LACKS_NOSYMFOLLOW] = "symbolic links are followed: nosymfollow needs Linux 5.10 and a "
                               "mount by root",
         [LACKS_SPLICE] =

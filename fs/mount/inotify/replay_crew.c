@@ -71,7 +71,7 @@ static void hire(struct replay *r)
     err = helpers_hire(r->fs->helpers, HELPER_REPLAYER, &w->sock);
     if (err == QE_AGAIN) { /* replay__dispatch asks again while an item waits */
         if (!c->refused)
-            log_warn("replay", "cannot start a helper process for inotify now, so events are delayed");
+            log_warn("replay", "cannot start a helper process for inotify now, so events are delayed; the daemon keeps trying");
         c->refused = true;
         return;
     }

@@ -308,8 +308,8 @@ void drain_serve(const struct handover *old)
         pthread_detach(thread);
         return;
     }
-    log_warn("linger",
-             "out of memory: programs that still use the mount of the old cluster get errors");
+    log_warn("linger", "out of memory: programs that still use the mount of the old cluster get "
+                       "errors, so restart them");
     server_end(&loaded);
     free(s);
 }

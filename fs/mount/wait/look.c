@@ -288,7 +288,7 @@ void look_close(struct fs *fs)
     for (struct look_job *j = ls->live; j; j = j->next_live)
         give_up(j, QE_SHUTDOWN);
     if (!lookers_end(ls)) {
-        log_warn("look", "the daemon stops without waiting for a thread that hangs while it inspects a process in /proc");
+        log_warn("look", "the daemon stops without waiting for a thread that hangs while it inspects a process in /proc; no action is needed");
         return;
     }
     for (int i = 0; i < ls->n; i++)

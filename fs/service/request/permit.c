@@ -27,8 +27,8 @@ static int refuse(struct request *r, enum token_right right, const char *path)
         if (token_rule_gives(&r->rules.list[i], right))
             buf_printf(&r->why, "%s\"%.100s\"",
                        n++     ? ", "
-                       : *path ? "; it has it for "
-                               : " for the whole tree; it has it for ",
+                       : *path ? "; it has that right for "
+                               : " for the whole tree; it has that right for ",
                        r->rules.list[i].path);
     return QE_ACCES;
 }

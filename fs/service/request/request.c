@@ -136,7 +136,8 @@ static int run_call(struct request *r, struct buf *text, const char *body, size_
     if (call)
         qfr__request__free_unpacked(call, &allocator);
     else
-        buf_printf(&r->why, "the request is malformed, or has too many names");
+        buf_printf(&r->why,
+                   "the request is malformed, or has too many names: try fewer files at once");
     return err;
 }
 

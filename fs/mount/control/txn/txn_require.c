@@ -223,7 +223,7 @@ static int take_equals(struct line *l, struct store_condition *c)
 {
     int err = take_compare(l, &c->compare);
 
-    return !err && c->compare != STORE_EQ ? bad(l, "this condition allows only the operator =, and has another one that ends") : err;
+    return !err && c->compare != STORE_EQ ? bad(l, "this condition allows only the operator =; parsing stopped") : err;
 }
 
 /* Takes what follows the path. Texts are appended to `bytes`. */
@@ -253,11 +253,11 @@ static int take_rest(struct line *l, struct buf *bytes, struct store_condition *
     if (c->kind == STORE_IF_LEASE) {
         err = take_compare(l, &c->compare);
         if (!err && c->compare != STORE_EQ)
-            return bad(l, "this condition allows only the operator =, and has another one that ends");
+            return bad(l, "this condition allows only the operator =; parsing stopped");
         if (!err)
             err = take_word(l, bytes, &at, &len);
         if (!err && !store_lease_name_ok((const char *)bytes->data + at, len))
-            return bad(l, "the condition has an invalid lease name that ends");
+            return bad(l, "the condition has an invalid lease name; parsing stopped");
         if (!err)
             c->bytes = (struct store_bytes){(const void *)(uintptr_t)at, len};
     }
@@ -307,9 +307,9 @@ static int check_name(struct txn *t, const struct perm *who, struct line *l, con
     int err;
 
     if (memchr(name, 0, len))
-        return bad(l, "the condition has a path with a NUL byte that ends");
+        return bad(l, "the condition has a path with a NUL byte; parsing stopped");
     if (c->kind == STORE_IF_LOCK)
-        return store_lock_name_ok(name, len) ? 0 : bad(l, "the condition has an invalid lock name that ends");
+        return store_lock_name_ok(name, len) ? 0 : bad(l, "the condition has an invalid lock name; parsing stopped");
     if (has_dots(name, len)) {
         buf_printf(l->why, "the path has . or .. in it: paths begin at the root of the tree");
         return QE_INVAL;
