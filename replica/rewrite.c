@@ -196,7 +196,8 @@ const char *rewrite_warning(struct replica *r)
     if (store_wipe_wanted(r->store))
         return lacks_room ? "compacted history cannot be wiped: the disk needs space for a copy of "
                             "the database, and 16M more"
-                          : "compacted history is still being wiped from the data directory";
+                          : "compacted history is still being wiped from the data directory; this "
+                            "ends by itself";
     return lacks_room && lacks_sums(r) ? "the database has no checksums yet: the disk needs space "
                                          "for a copy of it, and 16M more"
                                        : NULL;

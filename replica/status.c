@@ -55,13 +55,13 @@ static void find_alarm(struct replica *r, char *out, size_t size)
     else if (atomic_load(&r->disk_paused))
         snprintf(out, size, "the disk of the data directory is full: this member takes no changes, and serves only .quorum/local, until there is disk space");
     else if (atomic_load(&r->disk_full))
-        snprintf(out, size, "the disk of the data directory is nearly full: writes are refused");
+        snprintf(out, size, "the disk of the data directory is nearly full: writes are refused; free some disk space");
     else if (r->id.is_reader && store_damage(r->store) != STORE_SOUND)
         snprintf(out, size, "the database is damaged: the affected files fail with EIO here, until this reader has fetched another one");
     else if (atomic_load(&r->disk.majority_is_full))
-        snprintf(out, size, "the disks of too many voters are nearly full: writes are refused");
+        snprintf(out, size, "the disks of too many voters are nearly full: writes are refused; free disk space on them");
     else if (pin_is_moved(&r->dir))
-        snprintf(out, size, "the data directory was moved: this member still writes to it, but the next mount will not find it");
+        snprintf(out, size, "the data directory was moved: this member still writes to it, but the next mount will not find it; move it back, or mount the new path");
 }
 
 static int put_line(struct buf *out, const char *sentence)

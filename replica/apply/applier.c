@@ -491,7 +491,7 @@ static void end_install(struct replica *r)
     if (pos.installed_at != 0 && atomic_load(&r->raft_applied) >= pos.installed_at)
         err = store_installed(r->store);
     if (err && err != QE_DISKFULL)
-        member_fail(r, "cannot write the file CURRENT in the data directory");
+        member_fail(r, "cannot write the file CURRENT in the data directory; check its disk, and start the daemon again");
 }
 
 /* The database of a marker must not be behind its index, whatever kind of entry stands there. */

@@ -16,7 +16,8 @@ static int save(struct replica *r, const char *old_dir, struct buf *why)
         return err;
     atomic_store(&r->applier.aside, number);
     log_warn("replica",
-             "the old database differs from the cluster's, and is kept in \"%s/" STORE_ASIDE "%u\"",
+             "the old database differs from the cluster's, and is kept in \"%s/" STORE_ASIDE
+             "%u\"; it may have writes that the cluster lacks: read it with quorumfs restore",
              r->dir.pin.name, number);
     return 0;
 }

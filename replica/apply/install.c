@@ -270,7 +270,7 @@ void install_switch(struct replica *r)
     if (r->opt.switching)
         r->opt.switching(r->opt.data, false);
     if (err) /* nobody can say what is open now: a new start can */
-        member_fail(r, "cannot install the database that was fetched: %s", why.len ? buf_cstr(&why) : qfs_strerror(err));
+        member_fail(r, "cannot install the database that was fetched: %s; check the disk of the data directory, and start the daemon again", why.len ? buf_cstr(&why) : qfs_strerror(err));
     buf_fini(&why);
     atomic_store(&r->install.switched, true);
     loop_wake(r);
@@ -286,7 +286,7 @@ static void make_room(struct replica *r, int64_t bytes, int64_t free_bytes)
 
     if (r->id.is_reader || own == 0 || free_bytes + own < bytes + INSTALL_SPARE_BYTES)
         return;
-    log_warn("replica", "the new copy does not fit beside the database in \"%s\": the old database is removed first", r->dir.pin.name);
+    log_warn("replica", "the new copy does not fit beside the database in \"%s\": the old database is removed first; nothing needs to be done", r->dir.pin.name);
     atomic_store(&r->applier.discards, true);
     (void)applier_push(r, &(struct applier_item){.kind = APPLIER_UPKEEP});
 }

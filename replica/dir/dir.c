@@ -222,7 +222,7 @@ static void name_holder(const struct dir *d, int fd, struct buf *why)
     if (pid > 0)
         buf_printf(why, "\"%s\" is served by process %ld, whose mount may live on in a container or after umount -l: stop that process first", d->path, pid);
     else
-        buf_printf(why, "\"%s\" is in use by another process", d->path);
+        buf_printf(why, "\"%s\" is in use by another process: stop that process first", d->path);
 }
 
 static int try_lock(int fd)

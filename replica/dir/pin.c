@@ -70,7 +70,8 @@ int pin_dir(struct dir *d, struct buf *why)
     d->raft = raft;
     name_now(d, now);
     if (!*now) {
-        buf_printf(why, "cannot reach \"%s\" through /proc: %s", d->pin.name, strerror(errno));
+        buf_printf(why, "cannot reach \"%s\" through /proc: %s; check that /proc is mounted",
+                   d->pin.name, strerror(errno));
         return QE_IO;
     }
     d->pin.real_name = strdup(now);

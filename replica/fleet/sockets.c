@@ -42,7 +42,10 @@ static enum peer_refusal judge_reader(struct replica *r, const struct tls *t, ui
         return PEER_REFUSED_REMOVED;
     }
     if (!fleet_table_get(&r->readers, id, &row)) {
-        snprintf(text, size, "reader %" PRIu32 " is not known here yet", id);
+        snprintf(text, size,
+                 "reader %" PRIu32
+                 " is not known here yet; if it has just joined, it gets in at a later attempt",
+                 id);
         return PEER_REFUSED_KEY;
     }
     if (tls_chain(t, chain) == 0 || memcmp(chain[0].key, row.key, sizeof row.key) != 0) {

@@ -91,7 +91,7 @@ static void doubt(struct authority *a, const char *why)
     a->doubts = *why ? a->doubts + 1 : 0;
     snprintf(a->doubt, sizeof a->doubt, "%.*s", (int)sizeof a->doubt - 1, why);
     if (a->doubts == 2)
-        log_warn("replica", "the certificates that were read before stay in use: %s", why);
+        log_warn("replica", "the certificates that were read before stay in use: %s; check the files in tls-cert, tls-key and tls-ca", why);
 }
 
 static void have_read(uv_work_t *work, int status)

@@ -60,7 +60,8 @@ static void closed_cb(struct replica_request *req, int err, int64_t rev, uint64_
     (void)rev;
     (void)ino;
     if (err)
-        log_warn("replica", "TLS is not on yet, and nobody can join: %s", qfs_strerror(err));
+        log_warn("replica", "TLS is not on yet, and nobody can join: %s; this member tries again",
+                 qfs_strerror(err));
     else
         log_info("replica", "other machines can reach this member: TLS is on from now, and "
                             "machines join with a join token");

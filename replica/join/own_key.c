@@ -160,7 +160,7 @@ static void make(struct replica *r)
         err = use(r);
     if (err) {
         pin_translate(&r->dir, &why);
-        log_warn("replica", "this member cannot create a new key: %s", why.len ? buf_cstr(&why) : qfs_strerror(err));
+        log_warn("replica", "this member cannot create a new key: %s; it keeps its old key", why.len ? buf_cstr(&why) : qfs_strerror(err));
         keys_fini(&o->keys);
         o->keys = old;
         o->side = old_side;

@@ -96,7 +96,7 @@ static void warn_of_unreached(const struct resolved *r)
     else if (r->n > 1)
         log_warn("peer",
                  "\"%s\" has %zu addresses, and this member listens only on %s; set advertise = "
-                 "%s:%s, and listen to that address, or to [::]:%s for all interfaces",
+                 "%s:%s, and set listen to that address, or to [::]:%s for all interfaces",
                  host, r->n, first, host, port, port);
 }
 

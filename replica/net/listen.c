@@ -185,7 +185,7 @@ void listener_takes_parts(struct listener *l, void (*take)(void *data, int fd), 
     l->part_data = data;
     for (size_t i = 0; i < l->n; i++)
         if (uv_fileno((uv_handle_t *)&l->tcp[i], &fd) || setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &seconds, sizeof seconds))
-            log_warn("peer", "machines with an access token may have to connect more than once: TCP_DEFER_ACCEPT cannot be set");
+            log_warn("peer", "machines with an access token may have to connect more than once: TCP_DEFER_ACCEPT cannot be set; nothing needs to be done");
 }
 
 void listener_has_key(struct listener *l, const struct tls_side *side)

@@ -121,7 +121,7 @@ static enum peer_refusal judge_rival(struct peers *p, struct peer *peer, uint64_
         return PEER_REFUSED_CLONE;
     }
     peer__incoming_probe(p, peer->id);
-    snprintf(text, size, "an earlier process of member %" PRIu32 " is still connected", peer->id);
+    snprintf(text, size, "an earlier process of member %" PRIu32 " is still connected; the new one gets in when that connection has ended", peer->id);
     return PEER_REFUSED_CONNECTED;
 }
 
@@ -166,7 +166,7 @@ static enum peer_refusal judge_guest(struct peers *p, const Qfs__Hello *hello, c
         return PEER_REFUSED_CLUSTER;
     }
     if (!p->hooks.guest || p->n_guests >= PEER_GUESTS_MAX) {
-        snprintf(text, size, p->hooks.guest ? "too many connections from machines that are not members" : "only members are let in");
+        snprintf(text, size, p->hooks.guest ? "too many connections from machines that are not members; try again later" : "only members are let in");
         return p->hooks.guest ? PEER_REFUSED_FULL : PEER_REFUSED_GUESTS;
     }
     return PEER_WELCOME;
@@ -237,7 +237,7 @@ enum peer_refusal peer__judge_welcome(struct peer *peer, const Qfs__Welcome *w, 
     enum peer_refusal refusal = versions_judge(&own, &other, text, size);
 
     if (w->refusal == PEER_REFUSED_CLONE && !w->proves_clone) {
-        snprintf(text, size, "it still gets messages from another process of this member");
+        snprintf(text, size, "it still gets messages from another process of this member; stop that process if it still runs");
         return PEER_REFUSED_CONNECTED;
     }
     if (w->refusal) { /* its own words say more */
@@ -252,7 +252,7 @@ enum peer_refusal peer__judge_welcome(struct peer *peer, const Qfs__Welcome *w, 
         return PEER_REFUSED_CLUSTER;
     }
     if (w->member != peer->id) {
-        snprintf(text, size, "member %" PRIu32 " answers there instead", w->member);
+        snprintf(text, size, "member %" PRIu32 " answers there instead: check the settings listen and advertise of both", w->member);
         return PEER_REFUSED_MEMBER;
     }
     peer->can = other.can;

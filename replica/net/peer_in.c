@@ -320,9 +320,12 @@ void peer__accepted(void *data, struct wire *c)
     const struct link_hooks hooks = {in, NULL, on_frame, on_down};
 
     if (p->n_incoming >= PEER_CONNECTIONS_MAX && oldest_silent(p))
-        end(oldest_silent(p), "it has sent nothing, and there are too many connections");
+        end(oldest_silent(p), "it has sent nothing, and there are too many connections; if that machine is not yours, block it in the firewall");
     if (!in || p->n_incoming >= PEER_CONNECTIONS_MAX) {
-        peer__complain(p, "a connection is refused: %s", in ? "there are too many connections" : "out of memory");
+        if (in)
+            peer__complain(p, "a connection is refused: there are too many connections (the limit is %d); if this goes on, check who connects to this member's port", PEER_CONNECTIONS_MAX);
+        else
+            peer__complain(p, "a connection is refused: out of memory");
         wire_close(c, NULL, NULL);
         free(in);
         return;

@@ -402,7 +402,7 @@ void pki_say_dates(const struct pki_dates *d, const char *path, char *text, size
     if (i == 0)
         snprintf(which, sizeof which, "the certificate in \"%.100s\"", path);
     else
-        snprintf(which, sizeof which, "the certificate \"%s\", above that in \"%.100s\",", d->chain[i].subject, path);
+        snprintf(which, sizeof which, "the CA certificate \"%s\" in the chain of \"%.100s\"", d->chain[i].subject, path);
     if (now >= d->chain[i].until)
         snprintf(text, size, "%s has expired", which);
     else
@@ -483,9 +483,9 @@ static void say_fault(X509_STORE_CTX *ctx, const char *host, char *text, size_t 
         time_text(seconds(X509_get0_notAfter(at)), until);
         time_text(time(NULL), now);
         snprintf(text, size, "%s is valid from %s to %s, and the clock here says %s (UTC)",
-                 X509_STORE_CTX_get_error_depth(ctx) ? "a CA above its certificate" : "its certificate", from, until, now);
+                 X509_STORE_CTX_get_error_depth(ctx) ? "a CA certificate in its chain" : "its certificate", from, until, now);
     } else if (err == X509_V_ERR_HOSTNAME_MISMATCH || err == X509_V_ERR_IP_ADDRESS_MISMATCH) {
-        snprintf(text, size, "its certificate is not for \"%.80s\", where the members reach it", host);
+        snprintf(text, size, "its certificate is not for \"%.80s\", where the members reach it: correct its tls-cert", host);
     } else {
         snprintf(text, size, "its certificate is not from a CA in tls-ca: %s", X509_verify_cert_error_string(err));
     }
@@ -533,12 +533,12 @@ bool pki_judge(const struct pki *p, X509 *const *shown, size_t n, const char *ho
     while (at < n && is_of_quorumfs(shown[at]))
         at++;
     if (at == 0 || at == n) {
-        snprintf(text, size, "it shows no certificate from a CA (tls-cert), and this member asks for one (tls-ca)");
+        snprintf(text, size, "it shows no certificate from a CA (tls-cert), and this member asks for one (tls-ca): set tls-cert and tls-key there");
         return false;
     }
     if (!is_linked(shown[at - 1], shown[0], shown[at])) {
         ERR_clear_error();
-        snprintf(text, size, "the certificate from a CA that it shows belongs to another member");
+        snprintf(text, size, "its certificate belongs to another member: check tls-cert and tls-key on that machine");
         return false;
     }
     ctx = X509_STORE_CTX_new();

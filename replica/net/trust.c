@@ -80,14 +80,14 @@ static enum trust judge_member(const struct trust_table *t, const struct trust_c
     }
     if (n > 1 && c->by_next && c[1].name.member && judge_member(t, c + 1, n - 1, text, size) == TRUST_MEMBER)
         return TRUST_MEMBER;
-    snprintf(text, size, "no member that is known here has signed the key of member %" PRIu32, c->name.member);
+    snprintf(text, size, "no member that is known here has signed the key of member %" PRIu32 "; if it has just joined, this ends when this machine has caught up", c->name.member);
     return TRUST_NONE;
 }
 
 enum trust trust_judge(const struct trust_table *t, const struct trust_cert *chain, size_t n, char *text, size_t size)
 {
     if (n == 0) {
-        snprintf(text, size, "it has no certificate of quorumfs");
+        snprintf(text, size, "it has no certificate of quorumfs, so it is probably another program");
         return TRUST_NONE;
     }
     return chain->name.member ? judge_member(t, chain, n, text, size) : judge_guest(t, chain, n, text, size);

@@ -244,7 +244,7 @@ static void give_opened(struct wire *c)
         c->hooks.space(c->hooks.data, &at, &len);
         n = len ? tls_read(c->tls, at, len) : QE_NOMEM;
         if (n < 0)
-            go_down(c, len ? "what it sent was changed on its way, or it has closed the connection" : "out of memory");
+            go_down(c, len ? "its data was altered in transit, or it has closed the connection" : "out of memory");
         if (n <= 0)
             return;
         c->hooks.got(c->hooks.data, (size_t)n);

@@ -203,7 +203,8 @@ static void compacted_cb(struct replica_request *req, int err, int64_t rev, uint
     (void)ino;
     if (err && err != QE_SHUTDOWN &&
         err != QE_STALE) /* another leader has done it, or somebody by hand */
-        log_warn("replica", "compaction of the history has failed: %s", qfs_strerror(err));
+        log_warn("replica", "compaction of the history has failed: %s; the leader tries again",
+                 qfs_strerror(err));
     atomic_store(&r->room.compacting, false);
 }
 

@@ -320,7 +320,8 @@ void active_token_welcome(struct token_server *ts, struct connection *conn)
 {
     struct active_token *t = NULL;
     struct store_glance glance;
-    char text[200] = "the cluster runs without TLS, and access tokens need TLS";
+    char text[200] = "the cluster runs without TLS, and access tokens need TLS: run quorumfs "
+                     "config set closed yes on a member";
     int err;
 
     store_glance(ts->r->store, &glance);

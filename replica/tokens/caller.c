@@ -417,7 +417,8 @@ int token_caller_request(struct token_caller *c, struct store_bytes request, str
                          int fd, struct buf *why)
 {
     int err = c->features ? upload(c, request, why)
-                          : caller_fail(c, QE_NOTSUP, "it runs a release before 0.6.0", why);
+                          : caller_fail(c, QE_NOTSUP,
+                                        "it runs a release before 0.6.0: upgrade that member", why);
 
     for (bool has_more = true; !err && has_more;) {
         Qfp__Answer *answer = NULL;

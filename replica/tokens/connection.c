@@ -174,7 +174,8 @@ static void take_hello(struct token_server *ts, struct connection *conn, Qfp__Ca
         connection_end(ts, conn);
     } else if (call->hello->version != TOKEN_VERSION) {
         connection_refuse(ts, conn, QFP__REFUSAL__CAUSE__OTHER,
-                          "it does not use the protocol of this release");
+                          "it does not use the protocol of this release: install the same release "
+                          "on both machines");
     } else {
         conn->stage = CONNECTION_WAITS;
         conn->barrier = ts->barriers_begun + 1;

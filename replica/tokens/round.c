@@ -19,8 +19,10 @@ static const int64_t SILENT_NS = 3600 * SECOND; /* a follower says nothing durin
 static void end_all(struct token_server *ts, const char *cause, int err)
 {
     if (ts->n_connections)
-        token_server_complain(ts, "the connections of %zu access tokens are closed, since %s: %s",
-                              ts->n_connections, cause, qfs_strerror(err));
+        token_server_complain(
+            ts,
+            "the connections of %zu access tokens are closed, since %s: %s; see quorumfs status",
+            ts->n_connections, cause, qfs_strerror(err));
     for (struct connection *conn = ts->connections; conn; conn = conn->next)
         connection_end(ts, conn);
 }

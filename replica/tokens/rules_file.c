@@ -186,7 +186,8 @@ static const char *why_unfit(const struct store_attr *dir, const struct store_at
     if (!S_ISREG(file->mode) || file->size > TOKEN_FILE_MAX)
         return "it is not a regular file of at most 64K";
     if (!is_trusted(file) || !is_trusted(dir))
-        return "it or its directory belongs neither to root nor to this member's user";
+        return "it or its directory belongs neither to root nor to this member's user; chown fixes "
+               "that";
     if ((file->mode | dir->mode) & 022)
         return "others may write to it or to its directory; chmod go-w fixes that";
     return NULL;

@@ -33,7 +33,7 @@ static int check_rows(struct conn *c)
 
     if (err || rows == 0)
         return err;
-    snprintf(c->msg, sizeof c->msg, "it has an older format, but holds data that is invalid in that format");
+    snprintf(c->msg, sizeof c->msg, "it has an older format, but holds data that is invalid in that format; use another copy or backup");
     return QE_CORRUPT;
 }
 

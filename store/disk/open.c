@@ -118,7 +118,7 @@ int store_open_database(struct store *s, const struct current *cur, struct buf *
     if (err)
         return why_set(why, err, "cannot open \"%s\": %s", s->path, s->conn.msg[0] ? s->conn.msg : qfs_strerror(err));
     if (s->epoch != cur->epoch)
-        return why_set(why, QE_CORRUPT, "\"%s\" and \"%s/CURRENT\" do not belong together (epochs %" PRIu64 " and %" PRIu64 ")", s->path, s->dir,
+        return why_set(why, QE_CORRUPT, "\"%s\" and \"%s/CURRENT\" do not belong together (epochs %" PRIu64 " and %" PRIu64 "); see \"Damage\" in quorumfs-daemon(7)", s->path, s->dir,
                        s->epoch, cur->epoch);
     s->wal_frames = frames_left_behind(s->path);
     s->is_rested = false;
@@ -148,7 +148,7 @@ int store_open_as(const struct store_options *options, const struct current *cur
         s->reader_cache_bytes = options->reader_cache_bytes ? options->reader_cache_bytes : 8 << 20;
         s->wal_limit_frames = wal_limit / WAL_FRAME_SIZE;
         if (access(s->path, F_OK))
-            err = why_set(why, QE_CORRUPT, "\"%s\" is missing, although \"%s/CURRENT\" names it as the database in use", s->path, s->dir);
+            err = why_set(why, QE_CORRUPT, "\"%s\" is missing, although \"%s/CURRENT\" names it as the database in use; see \"Damage\" in quorumfs-daemon(7)", s->path, s->dir);
         else
             err = store_open_database(s, cur, why);
     }

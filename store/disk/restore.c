@@ -297,7 +297,7 @@ static void warn_of_lines(struct store *s)
     struct node dir;
 
     if (!node_load_name(s, STORE_ROOT_INO, (struct store_bytes){STORE_PARTS, strlen(STORE_PARTS)}, &dir))
-        log_warn("restore", "the backup has access tokens in " STORE_PARTS ": those that were revoked since work again, so "
+        log_warn("restore", "the backup has access tokens in " STORE_PARTS ": any that were revoked after the backup are valid again, so "
                             "revoke them again; also append the output of \"quorumfs invite --members\" to each token's file");
     node_fini(&dir);
 }

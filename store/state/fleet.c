@@ -32,7 +32,7 @@ static int from_row(struct conn *c, sqlite3_stmt *q, struct store_fleet_row *out
 
     if (id == 0 || id > STORE_MEMBER_ID_MAX || !fleet_kind_ok(kind) || key.len != STORE_KEY_SIZE ||
         !name_ok(name)) {
-        strcpy(c->msg, "the row of a reader is damaged");
+        strcpy(c->msg, "the row of a reader is damaged; see \"Damage\" in quorumfs-daemon(7)");
         return QE_CORRUPT;
     }
     *out = (struct store_fleet_row){.id = (uint32_t)id, .kind = (unsigned)kind};

@@ -98,7 +98,8 @@ int meta_load(struct conn *c, struct state *st, uint8_t cluster_id[STORE_CLUSTER
     if (!err && !plausible(st))
         err = QE_CORRUPT;
     if (err)
-        snprintf(c->msg, sizeof c->msg, "its table \"meta\" is damaged");
+        snprintf(c->msg, sizeof c->msg,
+                 "its table \"meta\" is damaged; see \"Damage\" in quorumfs-daemon(7)");
     return err;
 }
 

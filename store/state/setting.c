@@ -165,7 +165,7 @@ int store_setting_agree(const char *heartbeat, const char *election_timeout, str
         return QE_INVAL;
     if (beat < timeout)
         return 0;
-    why_set(why, QE_INVAL, "heartbeat = \"%.100s\" with election-timeout = \"%.100s\" is refused: allowed is a heartbeat below the election-timeout, best a tenth of it",
+    why_set(why, QE_INVAL, "heartbeat = \"%.100s\" with election-timeout = \"%.100s\" is refused: heartbeat must be below election-timeout, ideally a tenth of it",
             heartbeat, election_timeout);
     return QE_INVAL;
 }

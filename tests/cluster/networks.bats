@@ -169,7 +169,7 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
     done
     grep -q '"host1" has 2 addresses, and this member listens only on 10.77.0.1' "$QFS_ROOT/d1/log"
 
-    grep -qF 'set advertise = host1:7400, and listen to that address, or to [::]:7400' "$QFS_ROOT/d1/log"
+    grep -qF 'set advertise = host1:7400, and set listen to that address, or to [::]:7400' "$QFS_ROOT/d1/log"
     restart --advertise host1:7400 --listen 10.77.0.1
     same "with that address" "$(listens_at 1)" 10.77.0.1:7400
     restart --advertise host1:7400 --listen '[::]:7400'

@@ -25,7 +25,7 @@ says() { grep -q "$1" "$QFS_ROOT/m1.log"; } # the log of member 1
         echo change >&8
         write_on $((i % 3 + 1)) "$T.$i" "content $i"
     done
-    changed() { grep -qh 'was changed on its way\|bad record mac\|decryption failed' "$QFS_ROOT"/m?.log; }
+    changed() { grep -qh 'was altered in transit\|bad record mac\|decryption failed' "$QFS_ROOT"/m?.log; }
     wait_until 20 changed
     for i in 1 2 3 4 5; do everywhere "$T.$i" "content $i"; done
 }

@@ -44,7 +44,7 @@ health() { cat "$MNT/.quorum/health"; }
 
 @test "an intermediate certificate that ends soon is named, and its end is a metric" {
     start_with '+9 years' '+2 days' '-1 day'
-    [[ $(health) == 'the certificate "/CN=middle", above that in '*' expires in 4'[78]' hours' ]]
+    [[ $(health) == 'the CA certificate "/CN=middle" in the chain of '*' expires in 4'[78]' hours' ]]
     same "the end" "$(sed -n 's/^quorumfs_certificate_end_timestamp_seconds //p' \
         "$MNT/.quorum/metrics")" \
         "$(date -d "$(openssl x509 -in middle.pem -noout -enddate | cut -d= -f2)" +%s)"
@@ -53,7 +53,7 @@ health() { cat "$MNT/.quorum/health"; }
 # bats test_tags=slow
 @test "so is that of the authority itself" {
     start_with '+2 days' '+1 year' '-1 day'
-    [[ $(health) == 'the certificate "/CN=root", above that in '*' expires in '* ]]
+    [[ $(health) == 'the CA certificate "/CN=root" in the chain of '*' expires in '* ]]
 }
 
 @test "an authority in its last year is no reason to warn, but a certificate that has not begun is" {

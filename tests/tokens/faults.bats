@@ -196,7 +196,7 @@ change_some() {
     invite --only "$T/nginx"
     echo 2 >"$M1/$T/nginx/conf"
     quorumfs backup "$M1" backup.db
-    quorumfs init "$data" --from backup.db --listen "127.0.0.1:$(free_port)" 2>&1 | grep 'those that were revoked since work again'
+    quorumfs init "$data" --from backup.db --listen "127.0.0.1:$(free_port)" 2>&1 | grep 'revoked after the backup are valid again'
     "$QUORUMFS" serve "$data" >served 2>&1 3>&- &
     jobs+=("$!")
     wait_until 60 eval "quorumfs invite '$data' --members >members"

@@ -39,16 +39,16 @@ static const struct decision {
     {"a member without a key in the table", {{4, 'd', 0}}, TRUST_NONE, "its key is not that of member 4"},
     {"a member that came while we were away", {{5, 'e', VOUCHED}, {2, 'b', 0}}, TRUST_MEMBER, ""},
     {"two that came while we were away", {{6, 'f', VOUCHED}, {5, 'e', VOUCHED}, {2, 'b', 0}}, TRUST_MEMBER, ""},
-    {"a member that nobody knows", {{5, 'e', 0}}, TRUST_NONE, "no member that is known here has signed the key of member 5"},
+    {"a member that nobody knows", {{5, 'e', 0}}, TRUST_NONE, "no member that is known here has signed the key of member 5; if it has just joined, this ends when this machine has caught up"},
     {"a new member that only stands beside a known one", {{5, 'e', 0}, {2, 'b', 0}}, TRUST_NONE, ""},
     {"a new member for which a removed one vouches", {{5, 'e', VOUCHED}, {3, 'c', 0}}, TRUST_NONE, ""},
     {"a new member for which a wrong key of a known one vouches", {{5, 'e', VOUCHED}, {2, 'x', 0}}, TRUST_NONE, ""},
-    {"a member for which an invitation vouches", {{5, 'e', VOUCHED}, {0, 'i', 0}}, TRUST_NONE, "no member that is known here has signed the key of member 5"},
+    {"a member for which an invitation vouches", {{5, 'e', VOUCHED}, {0, 'i', 0}}, TRUST_NONE, "no member that is known here has signed the key of member 5; if it has just joined, this ends when this machine has caught up"},
     {"a guest with an open invitation", {{0, 'g', VOUCHED}, {0, 'i', 0}}, TRUST_GUEST, ""},
     {"a guest with one that has ended", {{0, 'g', VOUCHED}, {0, 'j', 0}}, TRUST_NONE, "its join token is not known here: it was used, has expired, or is of another cluster"},
     {"a guest beside an invitation of somebody", {{0, 'g', 0}, {0, 'i', 0}}, TRUST_NONE, "its join token is not known here: it was used, has expired, or is of another cluster"},
     {"a newcomer that fetches the database", {{0, 'b', 0}}, TRUST_GUEST, ""},
-    {"nobody", {{0, 0, 0}}, TRUST_NONE, "it has no certificate of quorumfs"},
+    {"nobody", {{0, 0, 0}}, TRUST_NONE, "it has no certificate of quorumfs, so it is probably another program"},
 };
 
 static void the_table_of_members_decides(void **state)
