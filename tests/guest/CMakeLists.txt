@@ -26,3 +26,10 @@ foreach(kernel 5.10 6.1 6.12 sid)
         qfs_long_tests(guest/${kernel}-preempt-full)
     endif()
 endforeach()
+
+# Three guests with the Debian package. They have no libraries of the sanitizers.
+if(NOT QFS_SANITIZE)
+    add_test(NAME guest/three COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/three.sh ${PROJECT_BINARY_DIR})
+    set_tests_properties(guest/three PROPERTIES LABELS guest TIMEOUT 3600)
+    qfs_timed_tests(guest/three)
+endif()
