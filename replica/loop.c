@@ -357,7 +357,7 @@ err:
 int loop_start(struct replica *r, struct buf *why)
 {
     if (pthread_create(&r->loop.thread, NULL, loop_main, r)) {
-        buf_printf(why, "cannot start a thread");
+        buf_printf(why, "cannot start a thread: check the free memory, and the limits ulimit -u and TasksMax");
         return QE_NOMEM;
     }
     r->loop.started = true;

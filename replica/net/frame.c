@@ -75,7 +75,7 @@ static int check_header(struct frame_reader *r, const char **why)
     if (memcmp(r->header, magic, sizeof magic) != 0)
         *why = "it does not speak the protocol of members";
     else if (crc32c(0, r->header, 20) != le32_get(r->header + 20))
-        *why = "the checksum of a header is wrong";
+        *why = "the checksum of a header is wrong, so the network may be damaging data";
     else if (type >= 32 || !(r->types & 1u << type))
         *why = "it sent a message of an unexpected kind";
     else if (r->head_len > r->head_max || r->payload_len > r->payload_max)
@@ -113,7 +113,7 @@ static int deliver(struct frame_reader *r, frame_cb whole, void *data, const cha
     if (r->payload_len > 0)
         crc = crc32c(crc, r->payload, r->payload_len);
     if (crc != le32_get(r->header + 16)) {
-        *why = "the checksum of a frame is wrong";
+        *why = "the checksum of a frame is wrong, so the network may be damaging data";
         return QE_CORRUPT;
     }
     rv = whole(data, &f);

@@ -360,7 +360,9 @@ int token_caller_put(struct token_caller *c, const struct token_caller_put *put,
         return err;
     invariant(answer);
     if (answer->kind_case != QFP__ANSWER__KIND_DONE)
-        err = caller_fail(c, QE_IO, "its answer is invalid", why);
+        err = caller_fail(
+            c, QE_IO,
+            "its answer is invalid; if that repeats, use the release that the members run", why);
     qfp__answer__free_unpacked(answer, NULL);
     return err;
 }
@@ -408,7 +410,9 @@ static int take_piece(struct token_caller *c, ProtobufCBinaryData piece, struct 
     int error;
 
     if (!piece.len || buf_append(head, piece.data, skip) || !head->len)
-        return caller_fail(c, QE_IO, "its answer is invalid", why);
+        return caller_fail(
+            c, QE_IO,
+            "its answer is invalid; if that repeats, use the release that the members run", why);
     error = fds_write_all(fd, piece.data + skip, piece.len - skip);
     return error ? caller_fail(c, QE_NOSPC, strerror(error), why) : 0;
 }
