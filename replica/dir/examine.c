@@ -195,7 +195,9 @@ static void plan_leftovers(struct plan *p)
         for (const struct item *closed = p->items; it->scan.n_entries && closed < p->open; closed++)
             if (repeats(p, it, closed)) {
                 it->scan = (struct segment_scan){.tail = SEGMENT_ZEROS};
-                decide(it, REMOVE, "it is an earlier copy of a closed segment");
+                decide(it, REMOVE,
+                       "it is an earlier copy of a closed segment of the raft log, so nothing is "
+                       "lost");
             }
 }
 

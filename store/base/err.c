@@ -47,7 +47,7 @@ const char *qfs_strerror(int err)
     case QE_WOULDBLOCK: return "somebody else holds the lock";
     case QE_QUEUED: return "the lock is waited for";
     case QE_DEADLOCK: return "waiting for the lock would be a deadlock";
-    case QE_NOLOCK: return "too many locks";
+    case QE_NOLOCK: return "too many locks on the file or in the cluster";
     case QE_CONFINED: return "this reader may not write there";
     case QE_NOROOM: return "no space on the disks of the members";
     case QE_COMPACTED: return "the revision is compacted";

@@ -145,7 +145,7 @@ static const char *reason_of(int error, bool is_of_attribute)
     case ESTALE:
         return "the file, revision, lease or lock that it refers to is gone";
     case EROFS:
-        return "this machine, or this view of the tree, is read-only";
+        return "this mount may not write there, or the path is a read-only part of .quorum";
     case ECANCELED:
         return "a condition is false, or something that was read has changed";
     default:
