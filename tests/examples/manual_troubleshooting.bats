@@ -49,13 +49,16 @@ find_old_release() {
 }
 
 # bats test_tags=slow
-@test "a handle is stale after a lost lock, and after a restart during a write" {
+@test "a handle is stale after a lost lock, and after a crash during a write" {
+    local lock=/var/lib/quorumfs/q/lock crash
+    crash="kill -9 \$(cat $lock) && flock $lock true && systemctl start quorumfs@q"
     three_members
     types 'host1# exec 9>/mnt/q/web1 && flock 9 && ip link set eth0 down' \
         'host2# flock /mnt/q/web1 true # after a moment' \
         'host1# ip link set eth0 up && quorumfs status --wait /mnt/q' \
         troubleshooting.md#stale-file-handle \
-        'host1# exec 9>/mnt/q/web1 && echo dropped >&9 && systemctl restart quorumfs@q 9>&-' \
+        'host1# exec 9>/mnt/q/web1 && echo before >&9 && systemctl restart quorumfs@q 9>&-' \
+        'host1# echo after >&9' "host1# sh -c '$crash' 9>&-" \
         troubleshooting.md#stale-file-handle
 }
 
