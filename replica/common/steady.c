@@ -28,15 +28,19 @@ static void begin_at(struct steady *s, int64_t offset_ns)
 
 void steady_init(struct steady *s, int64_t newest_ns)
 {
-    *s = (struct steady){.newest_ns = newest_ns, .right_ns = clock_boottime_ns()};
+    *s = (struct steady){.newest_ns = newest_ns};
     begin_at(s, difference());
 }
 
 static void note_error(struct steady *s, int64_t error_ns)
 {
+    const int64_t now = clock_boottime_ns();
+
     if (!far_apart(error_ns, 0, STEADY_AGREE_MS))
-        s->right_ns = clock_boottime_ns();
-    atomic_store(&s->error_ns, clock_boottime_ns() - s->right_ns < STEADY_REPORT_MS * MS ? 0 : error_ns);
+        s->wrong_ns = 0;
+    else if (!s->wrong_ns)
+        s->wrong_ns = now;
+    atomic_store(&s->error_ns, s->wrong_ns && now - s->wrong_ns >= STEADY_REPORT_MS * MS ? error_ns : 0);
 }
 
 void steady_use_own(struct steady *s, bool votes)
@@ -96,30 +100,45 @@ int64_t steady_checked_ns(const struct steady *s)
     return steady_is_outvoted(s) ? steady_time_ns(s) : clock_realtime_ns();
 }
 
+/* A member that was paused reads old messages first. Their median looks like a jump until newer ones come. */
+static void report_jump(struct steady *s, int64_t now)
+{
+    const bool may_be_late = atomic_load(&s->source) == STEADY_MEDIAN && now - s->since_ns < STEADY_REPORT_MS * MS;
+
+    if (!s->since_ns || s->is_reported || may_be_late)
+        return;
+    log_warn("replica", "the clock has jumped by %" PRId64 " s: the new time is used only if it lasts for %d minutes; check "
+                        "the NTP service", (s->other_ns - atomic_load(&s->offset_ns)) / (1000 * MS),
+             STEADY_SETTLE_MS / 60000);
+    s->is_reported = true;
+    atomic_store(&s->wild_ns, s->since_ns);
+}
+
 void steady_look(struct steady *s)
 {
     const enum steady_source source = atomic_load(&s->source);
     const int64_t slack_ms = source == STEADY_OWN ? STEADY_SLACK_MS : STEADY_AGREE_MS; /* the median moves as voters come and go */
     int64_t now = clock_boottime_ns(), is = source == STEADY_OWN ? difference() : s->median_ns, counts = atomic_load(&s->offset_ns);
 
-    if (source == STEADY_NO_MEDIAN)
+    if (source == STEADY_NO_MEDIAN) {
+        if (!s->is_reported)
+            s->since_ns = 0;
         return;
+    }
     if (!far_apart(is, counts, slack_ms)) {
-        if (s->since_ns)
+        if (s->since_ns && s->is_reported)
             log_info("replica", "the clock is right again");
         s->since_ns = 0;
         atomic_store(&s->offset_ns, is);
     } else if (s->since_ns == 0 || far_apart(is, s->other_ns, slack_ms)) {
-        log_warn("replica", "the clock has jumped by %" PRId64 " s: the new time is used only if it lasts for %d minutes; check "
-                            "the NTP service", (is - counts) / (1000 * MS),
-                 STEADY_SETTLE_MS / 60000);
         s->other_ns = is;
         s->since_ns = now;
-        atomic_store(&s->wild_ns, now);
-    } else if (now - s->since_ns >= STEADY_SETTLE_MS * MS) {
+        s->is_reported = false;
+    } else if (s->is_reported && now - s->since_ns >= STEADY_SETTLE_MS * MS) {
         s->since_ns = 0;
         atomic_store(&s->offset_ns, is);
     }
+    report_jump(s, now);
 }
 
 int64_t steady_time_ns(const struct steady *s)

@@ -17,7 +17,7 @@
 enum {
     STEADY_SLACK_MS = 2000,               /* a smaller step is how clocks are kept right */
     STEADY_AGREE_MS = 60 * 1000,          /* clocks that are closer agree; the store sets its time back only for more */
-    STEADY_REPORT_MS = 2000,              /* a clock has to be off for so long, since a message may be late */
+    STEADY_REPORT_MS = 4000,              /* clocks have to differ for so long, since a late message shows an old time */
     STEADY_SETTLE_MS = 5 * 60 * 1000,
     STEADY_CALM_MS = 60 * 60 * 1000,
     STEADY_STOPPED_MS = 24 * 3600 * 1000, /* a cluster that was stopped for longer, or a clock that is wrong: who knows */
@@ -29,9 +29,10 @@ struct steady {
     /* Raft loop. */
     int64_t median_ns;         /* STEADY_MEDIAN: less the boot time */
     bool had_median, was_alone; /* since the start: there was a median; the own clock was the cluster's */
-    int64_t right_ns;          /* when the own clock was last not found to be off */
+    int64_t wrong_ns;          /* since when the own clock is found to be off; 0: it is not */
     int64_t other_ns;          /* where a jump has led: the wall clock less the boot time */
     int64_t since_ns;          /* when it was first seen there; 0: there is no jump */
+    bool is_reported;          /* that jump is in the log */
 
     /* Any thread may read. */
     _Atomic int64_t offset_ns; /* the same difference, as it counts */

@@ -88,6 +88,8 @@ static void forget_removed(struct replica *r)
 
 /* ---- Clocks ---- */
 
+_Static_assert((int)STEADY_REPORT_MS > STANDING_SILENT_MS, "a late message must cause no warning");
+
 static bool is_of_older_release(struct replica *r, uint32_t id)
 {
     struct peer_state state = {.heard = false};

@@ -459,7 +459,7 @@ static void wrong_clock(void)
     if (world_chance(700))
         crash_and_start(NULL, sick);
     let_lead(sick);
-    for (int i = 0; i < 4; i++) {
+    for (int i = 0; i < STEADY_REPORT_MS / 700 + 2; i++) {
         write_for(sick, US(700));
         EXPECT(imaxabs(store_time(sick->fsm.store) - clock_realtime_ns()) < 5 * SECOND_NS);
     }

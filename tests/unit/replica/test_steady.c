@@ -137,6 +137,42 @@ static void one_clock_of_three_is_outvoted_however_long_it_lasts(void **state)
     }
 }
 
+static void messages_that_have_waited_during_a_pause_are_no_jump(void **state)
+{
+    (void)state;
+    compare(2, 0, 0);
+    for (int pause = 0; pause < 2; pause++) {
+        now.wall += 90 * SEC;
+        now.boot += 90 * SEC;
+        for (int second = 0; second < 3; second++) {
+            compare(2, -90 * SEC, -90 * SEC);
+            pass(1);
+            assert_true(steady_is_calm(&s));
+            assert_true(steady_time_ns(&s) == now.wall);
+            assert_int_equal(atomic_load(&s.error_ns), 0);
+        }
+        compare(0, 0, 0);
+        pass(1);
+    }
+    compare(2, 0, 0);
+    pass(1);
+    assert_true(steady_is_calm(&s));
+}
+
+static void a_jump_of_all_clocks_keeps_history_and_counts_if_it_lasts(void **state)
+{
+    (void)state;
+    compare(2, 0, 0);
+    now.wall += DAY;
+    compare(2, 0, 0);
+    pass(5);
+    assert_false(steady_is_calm(&s));
+    assert_true(steady_time_ns(&s) == now.wall - DAY);
+    pass(300);
+    assert_true(steady_time_ns(&s) == now.wall);
+    assert_false(steady_is_calm(&s));
+}
+
 static void two_clocks_that_disagree_change_no_time_and_delete_nothing(void **state)
 {
     (void)state;
@@ -190,6 +226,8 @@ int main(int argc, char **argv)
         TEST(a_clock_that_jumps_on_is_not_believed),
         TEST(after_a_long_stop_nothing_is_deleted_at_once),
         TEST(one_clock_of_three_is_outvoted_however_long_it_lasts),
+        TEST(messages_that_have_waited_during_a_pause_are_no_jump),
+        TEST(a_jump_of_all_clocks_keeps_history_and_counts_if_it_lasts),
         TEST(two_clocks_that_disagree_change_no_time_and_delete_nothing),
         TEST(after_a_start_the_earlier_of_two_clocks_counts_unless_it_precedes_the_last_write),
         TEST(a_sole_voter_keeps_its_time_when_a_wrong_clock_joins),
