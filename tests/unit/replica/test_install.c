@@ -59,10 +59,15 @@ static void lead(uint32_t id)
     wait_until(cluster_change(&c, id, REPLICA_CHANGE_LEADER, id, 0) == 0 && cluster_leader(&c) == id);
 }
 
-/* The leader keeps its log for a member that it takes to be there. */
+/* The leader keeps its log for a member that has answered within the last election timeout, even if its connection has ended. */
 static void wait_until_missed(void)
 {
+    const int64_t more_than_election_timeout_ns = INT64_C(1200000000);
+    int64_t gone_ns;
+
     wait_until(cluster_is(&c, 1, 3, NULL, "unreachable"));
+    gone_ns = wait_begin();
+    wait_until(wait_begin() - gone_ns > more_than_election_timeout_ns);
 }
 
 /* Member 3 is away while more is written than the log keeps. */
