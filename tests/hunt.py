@@ -40,7 +40,7 @@ PLAN: dict[str, list[str]] = {
     # The thread sanitizer cannot follow a test that forks while members run.
     "tsan": [
         "-R",
-        "^(mount/|replica/|unit/store/(checkpoint|life)$|cluster/(three|programs|busy)$)",
+        "^(mount/|replica/|jobs/events$|unit/store/(checkpoint|life)$|cluster/(three|programs|busy)$)",
         "-E",
         "old_copy_stops|" + FAULTS,
     ],

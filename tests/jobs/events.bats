@@ -186,7 +186,8 @@ cuts() {
     jobs_start
     "$QUORUMFS" member add --mount "$M1" -o "$OUT/token"
     on 4 in_its_network "$QUORUMFS" join "$QFS_ROOT/d4" "$OUT/token"
-    members_start 4
+    # A removed member exits without joining its threads, which may be stuck after other failures.
+    TSAN_OPTIONS=$TSAN_OPTIONS:report_thread_leaks=0 members_start 4
     within 60 "$QUORUMFS" status "$QFS_ROOT/m4" --wait
     change_quiet_file 1
     jobs_go_on
