@@ -15,6 +15,14 @@
 
 /* ---- The daemon that leaves ---- */
 
+enum { LOCK_SEARCHES_MAX = 1000 };
+
+struct saving {
+    int fd;
+    off_t end; /* of the records so far */
+    int n_lock_searches;
+};
+
 /* The kernel's pages may differ from what a record can describe. */
 static bool shares_pages(const struct handle *h)
 {
@@ -35,13 +43,21 @@ static uint64_t fh_of(const struct handle *h)
     return h->note ? (uint64_t)(h->note - h->fs->notebook->notes) : 0;
 }
 
+/* Beyond the budget it gives the safe answer: the writes go on only while the session holds. */
+static bool needs_locks(struct saving *s, const struct handle *h)
+{
+    if (!noted_has_writes(h))
+        return false;
+    return ++s->n_lock_searches > LOCK_SEARCHES_MAX || job_may_hold_lock(h);
+}
+
 /* The result borrows from `h`. */
-static struct writer_record record_of(const struct handle *h)
+static struct writer_record record_of(struct saving *s, const struct handle *h)
 {
     const struct file_lock *lock = holder_lock_of(h);
     struct writer_record r = {.fh = fh_of(h),
                               .holder_fh = lock ? fh_of(lock->h) : 0,
-                              .needs_locks = noted_has_writes(h) && job_may_hold_lock(h),
+                              .needs_locks = needs_locks(s, h),
                               .ino = h->in->ino,
                               .lease = h->in->lease,
                               .opened_ns = h->opened_ns,
@@ -59,30 +75,31 @@ static struct writer_record record_of(const struct handle *h)
     return r;
 }
 
-/* Writes the record behind its length at `*end`, and moves that on. False: out of memory. */
-static bool append_record(const struct handle *h, int fd, off_t *end)
+/* Writes the record behind its length at the end. False: out of memory. */
+static bool append_record(struct saving *s, const struct handle *h)
 {
-    struct writer_record r = record_of(h);
+    struct writer_record r = record_of(s, h);
     struct buf bytes = {0};
     const bool is_encoded = !writer_record_encode(&r, &bytes) && !FAILPOINT("fs.writers.full");
     const uint64_t len = bytes.len;
-    const bool is_written = is_encoded && pwrite(fd, &len, sizeof len, *end) == sizeof len &&
-                            pwrite(fd, bytes.data, len, *end + (off_t)sizeof len) == (ssize_t)len;
+    const bool is_written =
+        is_encoded && pwrite(s->fd, &len, sizeof len, s->end) == sizeof len &&
+        pwrite(s->fd, bytes.data, len, s->end + (off_t)sizeof len) == (ssize_t)len;
 
     if (is_written)
-        *end += (off_t)(sizeof len + len);
+        s->end += (off_t)(sizeof len + len);
     buf_fini(&bytes);
     return is_written;
 }
 
 /* The oldest open file comes first, so that the next daemon lists them in the same order. */
-static void save_writers_of(struct inode *in, int fd, off_t *end)
+static void save_writers_of(struct saving *s, struct inode *in)
 {
     struct handle *h = in->handles;
 
     do {
         h = h->prev;
-        h->is_saved = can_be_saved(h) && append_record(h, fd, end);
+        h->is_saved = can_be_saved(h) && append_record(s, h);
     } while (h != in->handles);
 }
 
@@ -90,15 +107,15 @@ static void save_writers_of(struct inode *in, int fd, off_t *end)
 void writers_save(struct fs *fs, int fd)
 {
     struct notebook *book = fs->notebook;
-    off_t end = sizeof *book;
+    struct saving saving = {.fd = fd, .end = sizeof *book};
 
     if (!pending_none(fs) || !late_none(fs))
         return;
     for (struct inode *in = fs->inodes->by_node; in; in = in->hh.next)
         if (in->handles)
-            save_writers_of(in, fd, &end);
+            save_writers_of(&saving, in);
     book->writers.version = WRITER_RECORD_VERSION;
-    book->writers.end = (uint64_t)end;
+    book->writers.end = (uint64_t)saving.end;
     atomic_thread_fence(memory_order_release);
     book->writers.generation = book->generation + 1;
 }
