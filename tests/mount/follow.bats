@@ -3,7 +3,11 @@
 # shellcheck disable=SC2016 # the inner shells expand it
 load ../lib/harness
 load ../lib/commands
-setup_file() { mount_file; }
+setup_file() {
+    # The unused copies lie beside the directory only if /var/lib is another file system.
+    [ -z "${QFS_ALONE:-}" ] || mount -t tmpfs none /var/lib
+    mount_file
+}
 teardown_file() { unmount_file; }
 setup() {
     enter_test
