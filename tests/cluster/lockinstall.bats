@@ -54,7 +54,7 @@ is_unreachable() { [ "$(cat "$QFS_ROOT/m$1/.quorum/members/$2/state")" = unreach
     actor_end B
     B pread 3 0 1
     C pread 3 0 1
-    ! grep 'is lost' "$QFS_ROOT/m$f.log" || false
+    ! grep -E 'is lost|may be lost' "$QFS_ROOT/m$f.log" || false
     B close 3
     wait_until 5 flock -n "$QFS_ROOT/m$l/f" true
     ! flock -n "$QFS_ROOT/m$l/g" true || false
