@@ -6,7 +6,7 @@ enum { LOCKS_SEARCHED_MAX = 1000 };
 
 struct lock_search {
     const struct handle *writer;
-    int n_seen;
+    int budget;
     bool is_found;
 };
 
@@ -28,16 +28,25 @@ static bool search_lock(void *data, const struct store_lock *lock)
     struct lock_search *search = data;
     const bool may_hold = lock->token && is_of_same_session(search->writer, lock);
 
-    search->is_found = may_hold || ++search->n_seen == LOCKS_SEARCHED_MAX;
+    search->budget--;
+    search->is_found = may_hold || search->budget <= 0;
     return !search->is_found;
+}
+
+bool job_may_hold_lock_within(const struct handle *writer, int *budget)
+{
+    struct fs *fs = writer->fs;
+    struct lock_search search = {.writer = writer, .budget = *budget};
+    const int err =
+        store_locks_of(fs->reader, replica_session(fs->replica), NULL, search_lock, &search);
+
+    *budget = search.budget;
+    return err || search.is_found;
 }
 
 bool job_may_hold_lock(const struct handle *writer)
 {
-    struct fs *fs = writer->fs;
-    struct lock_search search = {.writer = writer};
-    const int err =
-        store_locks_of(fs->reader, replica_session(fs->replica), NULL, search_lock, &search);
+    int budget = LOCKS_SEARCHED_MAX;
 
-    return err || search.is_found;
+    return job_may_hold_lock_within(writer, &budget);
 }

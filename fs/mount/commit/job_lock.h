@@ -7,5 +7,7 @@
 /* Whether a process of the writer's session holds a lock. The answer is also yes if this member has
  * too many locks to search them, or the store cannot be read. FUSE loop only. */
 bool job_may_hold_lock(const struct handle *writer);
+/* The same for one of many writers. Each lock that is looked at is taken off `*budget`. */
+bool job_may_hold_lock_within(const struct handle *writer, int *budget);
 
 #endif

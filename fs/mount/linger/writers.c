@@ -15,12 +15,12 @@
 
 /* ---- The daemon that leaves ---- */
 
-enum { LOCK_SEARCHES_MAX = 1000 };
+enum { LOCKS_SEARCHED_MAX = 100000 }; /* for all writers together */
 
 struct saving {
     int fd;
     off_t end; /* of the records so far */
-    int n_lock_searches;
+    int lock_budget;
 };
 
 /* The kernel's pages may differ from what a record can describe. */
@@ -43,21 +43,14 @@ static uint64_t fh_of(const struct handle *h)
     return h->note ? (uint64_t)(h->note - h->fs->notebook->notes) : 0;
 }
 
-/* Beyond the budget it gives the safe answer: the writes go on only while the session holds. */
-static bool needs_locks(struct saving *s, const struct handle *h)
-{
-    if (!noted_has_writes(h))
-        return false;
-    return ++s->n_lock_searches > LOCK_SEARCHES_MAX || job_may_hold_lock(h);
-}
-
 /* The result borrows from `h`. */
 static struct writer_record record_of(struct saving *s, const struct handle *h)
 {
     const struct file_lock *lock = holder_lock_of(h);
+    const bool needs_locks = noted_has_writes(h) && job_may_hold_lock_within(h, &s->lock_budget);
     struct writer_record r = {.fh = fh_of(h),
                               .holder_fh = lock ? fh_of(lock->h) : 0,
-                              .needs_locks = needs_locks(s, h),
+                              .needs_locks = needs_locks,
                               .ino = h->in->ino,
                               .lease = h->in->lease,
                               .opened_ns = h->opened_ns,
@@ -107,7 +100,7 @@ static void save_writers_of(struct saving *s, struct inode *in)
 void writers_save(struct fs *fs, int fd)
 {
     struct notebook *book = fs->notebook;
-    struct saving saving = {.fd = fd, .end = sizeof *book};
+    struct saving saving = {.fd = fd, .end = sizeof *book, .lock_budget = LOCKS_SEARCHED_MAX};
 
     if (!pending_none(fs) || !late_none(fs))
         return;
