@@ -149,6 +149,8 @@ is_refused() { # in the end: nothing of it is there
 }
 
 has_no_leader() { ! [[ $(said_by "$1" leader) =~ ^[1-9] ]]; }
+# A member waits for a leader for two election timeouts. From then on it refuses writes at once.
+has_lost_majority() { grep 'this member has .* the majority' "$QFS_ROOT/m$1.log" | tail -1 | grep -q lost; }
 # bats test_tags=timed
 @test "without a leader it is not begun: the transaction is open still" {
     local l f
@@ -156,6 +158,7 @@ has_no_leader() { ! [[ $(said_by "$1" leader) =~ ^[1-9] ]]; }
     staged "$l"
     for f in $(others "$l"); do member_pause "$f"; done
     wait_until 20 has_no_leader "$l"
+    wait_until 20 has_lost_majority "$l"
     fails_with 'timed out' bash -c "echo >$X/commit"
     same status "$(cat "$X/status")" open
     for f in $(others "$l"); do member_resume "$f"; done
