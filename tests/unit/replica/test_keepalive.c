@@ -425,7 +425,7 @@ static void only_a_store_that_is_behind_and_applies_nothing_is_stalled(void **st
         bool is_stalled;
     } rows[] = {{1, 1, false}, {1, 1, false}, {1, 1, false}, {1, 9, false}, {1, 9, false},
                 {2, 9, false}, {2, 9, false}, {2, 9, true},  {3, 9, false}};
-    bool is_stalled = false;
+    static bool is_stalled;
 
     (void)state;
     member.opt.stalled = note_stall;
