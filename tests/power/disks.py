@@ -79,14 +79,18 @@ def records_of(log: Path, length: int | None) -> Iterator[Record]:
             yield Record(*pickle.load(file))
 
 
+def is_superblock(offset: int, data: bytes) -> bool:
+    """Neither ext4 nor btrfs can be mounted if that block is torn. For ext4 it is the first."""
+    return offset < 4096 or data[64:72] == b"_BHRfS_M"
+
+
 def surviving(writes: list[tuple[int, bytes]], how: str) -> Iterator[tuple[int, bytes]]:
     """The part of these writes that a disk keeps, which was not told to flush them."""
     if how == "all":
         yield from writes
     elif how != "nothing":
         for offset, data in writes:
-            # ext4 cannot be mounted if its superblock is torn, which lies in the first block.
-            size = 4096 if how == "blocks" or offset < 4096 else 512
+            size = 4096 if how == "blocks" or is_superblock(offset, data) else 512
             for at in range(0, len(data), size):
                 if random.random() < 0.5:
                     yield offset + at, data[at : at + size]
