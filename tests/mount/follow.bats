@@ -4,8 +4,8 @@
 load ../lib/harness
 load ../lib/commands
 setup_file() {
-    # The unused copies lie beside the directory only if /var/lib is another file system.
-    [ -z "${QFS_ALONE:-}" ] || mount -t tmpfs none /var/lib
+    # The unused copies lie beside the directory only if the state directory is another file system.
+    [ -z "${QFS_ALONE:-}" ] || mount --mkdir -t tmpfs none /var/lib/quorumfs-follow
     mount_file
 }
 teardown_file() { unmount_file; }
