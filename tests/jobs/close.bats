@@ -153,6 +153,26 @@ begin_close() {
     fails_with 'timed out' sync "$F"
 }
 
+@test "a restart keeps the writes of other jobs, although a close and an unlock find no majority" {
+    actor_start B setsid
+    actor_start C setsid
+    B open 9 "$F.lock" wc
+    B flock 9 x
+    C open 3 "$F.slow" wct
+    C write 3 one
+    begin_close A
+    B close 9
+    on 1 away HUP
+    actor_end A ETIMEDOUT
+    member_resume 2
+    on 1 back
+    wait_until 30 file_is 1 "$T" old
+    C write 3 +two
+    C close 3
+    file_is 2 "$T.slow" one+two
+    within 30 flock "$M2/$T.lock" true
+}
+
 @test "it holds up no stop" {
     begin_close A
     within 30 "$QUORUMFS" stop "$M1"

@@ -329,7 +329,7 @@ void late_serve(struct fs *fs)
 }
 
 /* A new content that lacks this write must not be committed. */
-static void refuse(struct fs *fs, const struct fuse_in_header *header, late_fail_cb fail)
+static void abandon_request(struct fs *fs, const struct fuse_in_header *header)
 {
     const struct use u = use_of(header);
 
@@ -337,6 +337,11 @@ static void refuse(struct fs *fs, const struct fuse_in_header *header, late_fail
         order_write_failed(u.h, QE_TIMEDOUT);
         noted_files(fs, u.h->in->node);
     }
+}
+
+static void refuse(struct fs *fs, const struct fuse_in_header *header, late_fail_cb fail)
+{
+    abandon_request(fs, header);
     fail(fuse_session_fd(fs->se), header->unique, ETIMEDOUT);
 }
 
@@ -367,9 +372,10 @@ int late_tick(struct fs *fs, late_fail_cb fail)
     return late->first ? WAITER_TICK_MS : -1;
 }
 
-bool late_none(const struct fs *fs)
+void late_abandon(struct fs *fs)
 {
-    return !fs->late->first;
+    for (const struct late_request *r = fs->late->first; r; r = r->next)
+        abandon_request(fs, r->buf.mem);
 }
 
 int late_open(struct fs *fs)

@@ -22,7 +22,8 @@ void late_serve(struct fs *fs);
  * Returns in how many ms it wants to be called again, or -1. */
 typedef bool (*late_fail_cb)(int device, uint64_t unique, int error);
 int late_tick(struct fs *fs, late_fail_cb fail);
-bool late_none(const struct fs *fs); /* no request waits */
+/* The requests that wait will never be served. The writes among them count as failed. */
+void late_abandon(struct fs *fs);
 int late_open(struct fs *fs);   /* 0 or QE_NOMEM */
 void late_close(struct fs *fs); /* requests that wait are dropped: the connection ends */
 

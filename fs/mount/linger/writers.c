@@ -34,8 +34,16 @@ static bool can_be_saved(const struct handle *h)
 {
     if (!h->writable || !h->note || h->released || h->draft.error || h->lock_lost)
         return false;
-    return !h->draft.in_flight && !creation_is_sent(h->in) && !creation_is_gone(h->in) &&
-           !shares_pages(h);
+    return !creation_is_gone(h->in) && !shares_pages(h);
+}
+
+/* Any writer of the file may depend on the result, which the next daemon does not learn. */
+static bool is_being_committed(const struct inode *in)
+{
+    for (const struct handle *h = handle_first(in); h; h = handle_next(h))
+        if (h->draft.in_flight)
+            return true;
+    return creation_is_sent(in);
 }
 
 static uint64_t fh_of(const struct handle *h)
@@ -96,16 +104,16 @@ static void save_writers_of(struct saving *s, struct inode *in)
     } while (h != in->handles);
 }
 
-/* A request that is left unanswered fails. If that is a write, the content has a gap. */
+/* Commands may be unfinished, such as an unlock that has found no majority. Only a commit matters
+ * to a draft, and only in late.c does a write wait before it is in its draft. */
 void writers_save(struct fs *fs, int fd)
 {
     struct notebook *book = fs->notebook;
     struct saving saving = {.fd = fd, .end = sizeof *book, .lock_budget = LOCKS_SEARCHED_MAX};
 
-    if (!pending_none(fs) || !late_none(fs))
-        return;
+    late_abandon(fs);
     for (struct inode *in = fs->inodes->by_node; in; in = in->hh.next)
-        if (in->handles)
+        if (in->handles && !is_being_committed(in))
             save_writers_of(&saving, in);
     book->writers.version = WRITER_RECORD_VERSION;
     book->writers.end = (uint64_t)saving.end;
