@@ -23,6 +23,7 @@ setup() {
 }
 
 teardown() {
+    rm -f "$QFS_ROOT/hold"
     actors_end
     leave_cluster_test
 }
@@ -171,6 +172,31 @@ begin_close() {
     C close 3
     file_is 2 "$T.slow" one+two
     within 30 flock "$M2/$T.lock" true
+}
+
+@test "a restart drops the writes behind an unfinished commit, and keeps those to other files" {
+    needs_failpoints
+    QUORUMFS_FAILPOINTS=replica.committed=hold:$QFS_ROOT/hold on 1 restart HUP
+    wait_until 30 write_on 1 "$T" old
+    actor_start C setsid
+    C open 3 "$F.slow" wct
+    C write 3 one
+    A open 3 "$F" wa
+    actor_fork A B
+    A write 3 +sent
+    touch "$QFS_ROOT/hold"
+    actor_begin B fsync 3
+    becomes 'files with unsent writes' 1 dirty_files
+    kill -HUP "$(on 1 daemon_pid)"
+    wait_until 30 grep -q "$T.slow.* kept for the daemon" "$M1.log"
+    rm "$QFS_ROOT/hold"
+    on 1 daemon_gone 0
+    actor_end B ECONNABORTED
+    on 1 back
+    A fails ESTALE write 3 +more
+    C write 3 +two
+    C close 3
+    file_is 2 "$T.slow" one+two
 }
 
 @test "it holds up no stop" {

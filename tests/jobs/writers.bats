@@ -192,6 +192,33 @@ end_session() { # while the daemon is away
     holds "$T/C" one+two
 }
 
+@test "a lock that is lost in its conversion drops the writes of its job, and no others" {
+    may_drop
+    allow_log 'lock: .* is lost'
+    actor_start B setsid
+    for actor in A B; do
+        put "$T/$actor" old
+        $actor open 9 "$T/lock" +c
+        $actor lock 9 r
+        $actor open 3 "$T/$actor" wt
+        $actor write 3 new
+    done
+    actor_begin A lockw 9 w
+    wait_until 30 grep -q waits "$MNT/.quorum/holders"
+    restart HUP
+    if linux_is_at_least 6.9; then
+        actor_end A ESTALE
+        A fails ESTALE close 3
+        holds "$T/A" old
+    else # the old daemon withdraws the request, so the lock stays
+        actor_end A ESHUTDOWN
+        A close 3
+        holds "$T/A" new
+    fi
+    B close 3
+    holds "$T/B" new
+}
+
 @test "the writes of a holder are dropped if its lock has ended meanwhile" {
     may_drop
     local status=0

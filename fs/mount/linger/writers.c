@@ -128,15 +128,48 @@ bool writers_are_saved(const struct notebook *book)
     return book->writers.generation == book->generation + 1 && book->writers.end > sizeof *book;
 }
 
+static int by_session(const void *a, const void *b)
+{
+    const int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
+
+    return (x > y) - (x < y);
+}
+
+/* Lists, in order, the process sessions that have a file open whose lock is lost. An unfinished
+ * conversion loses one lock while the member keeps all others. */
+static int list_former_holders(const struct notebook *book, struct buf *sessions)
+{
+    for (const struct note *n = book->notes; n < book->notes + book->n_notes; n++) {
+        const bool has_lost_lock = n->kind == NOTE_FILE && n->is_lost;
+
+        if (has_lost_lock && buf_append(sessions, &n->file.session, sizeof(int32_t)))
+            return QE_NOMEM;
+    }
+    if (sessions->len)
+        qsort(sessions->data, sessions->len / sizeof(int32_t), sizeof(int32_t), by_session);
+    return 0;
+}
+
+static bool has_session(const struct buf *sessions, int32_t session)
+{
+    const size_t count = sessions->len / sizeof session;
+
+    return count && bsearch(&session, sessions->data, count, sizeof session, by_session);
+}
+
 /* Writes that were made under a lock must not be committed after its end, since they would
  * overwrite those of the next holder. */
-static bool may_go_on(struct notebook *book, const struct writer_record *r, const struct note *n)
+static bool may_go_on(struct notebook *book, const struct writer_record *r,
+                      const struct buf *former_holders)
 {
+    const struct note *n = note_of(book, r->fh);
     const struct note *holder = note_of(book, r->holder_fh);
 
     if (!n || n->kind != NOTE_FILE || n->file.was_refused || n->is_lost)
         return false;
     if (r->needs_locks && !replica_saved_session_holds(&book->session))
+        return false;
+    if (r->needs_locks && has_session(former_holders, n->file.session))
         return false;
     return !holder || (!holder->is_lost && !holder->closed_by);
 }
@@ -171,8 +204,6 @@ static int restore_writer(struct fs *fs, struct writer_record *r, writers_open_c
     struct inode *in;
     struct handle *h;
 
-    if (!may_go_on(fs->notebook, r, n))
-        return 0;
     in = r->lease ? leases_revive_key(fs, n->node, r->lease, r->ino) : inode_find(fs, n->node);
     h = in ? open_file(fs, in, n) : NULL;
     if (!h)
@@ -205,16 +236,18 @@ void writers_restore(struct fs *fs, int fd, writers_open_cb open_file)
     const struct notebook *book = fs->notebook;
     const bool is_usable = book->writers.generation == book->generation &&
                            book->writers.version == WRITER_RECORD_VERSION;
-    int err = 0;
+    struct buf former_holders = {0};
+    int err = is_usable ? list_former_holders(book, &former_holders) : 0;
 
     for (off_t at = sizeof *book; is_usable && !err && (uint64_t)at < book->writers.end;) {
         struct writer_record r = {0};
 
         err = read_record(fd, &at, &r);
-        if (!err)
+        if (!err && may_go_on(fs->notebook, &r, &former_holders))
             err = restore_writer(fs, &r, open_file);
         writer_record_fini(&r);
     }
+    buf_fini(&former_holders);
     if (err)
         log_warn("linger",
                  "cannot take over the uncommitted writes of the last daemon: %s; check the files "
