@@ -55,9 +55,12 @@ report_outages() {
     done
 } 2>/dev/null
 
+sum_directories() { find "$dir/" -name .quorum -prune -o -type d -readable -print 2>/dev/null | cksum || true; }
+
 # If it fails, `cause` says why.
 start_watch() {
-    local line
+    local line directories
+    directories=$(sum_directories)
     cause="it cannot be read"
     watched=$(identity) || return
     exec {lines}< <(
@@ -67,7 +70,11 @@ start_watch() {
     )
     watcher=$!
     while read -r line <&"$lines"; do
-        [ "$line" != 'Watches established.' ] || return 0
+        if [ "$line" = 'Watches established.' ]; then
+            # inotifywait may miss a directory that appears while it starts.
+            [ "$(sum_directories)" = "$directories" ] || is_incomplete=yes
+            return 0
+        fi
         [ "$line" = OUTAGE ] || cause=$line
     done
     return 1
@@ -105,16 +112,29 @@ run() {
 }
 
 is_due() { [ -n "$events" ] || { [ -n "$retry_at" ] && ((now >= retry_at)); }; }
-was_removed() { [[ $events == *DELETE* && $(LC_ALL=C stat "$dir" 2>&1) == *': No such file or directory' ]]; }
+
+# In an outage the directory seems to be missing too, but then no directory above it is back.
+was_removed() {
+    local above=$dir
+    [[ $events == *DELETE* ]] || return
+    until [ -e "$above/" ]; do above=${above%/*}; done
+    dir=$above/ is_back && [[ ! -e $dir && ! -L $dir ]]
+}
 
 # Runs the command when it is due, and returns when the watch may be lost. The kernel does not report
 # the end of a mount that some process still uses, so the directory is compared as well.
+#
+# inotifywait cannot watch a private directory, and cp -a, tar and rsync open a copy only at the end.
+# So for an ordinary user the watch begins again when the attributes of a directory change.
 follow() {
     while read_burst && [[ $events != *UNMOUNT* ]]; do
         if [[ $events == *OUTAGE* || $(identity) != "$watched" ]] || ! is_readable; then
+            is_incomplete=
             if was_removed; then run "$@"; fi
             return
         fi
+        if [[ $EUID != 0 && $events == *ATTRIB,ISDIR* ]]; then is_incomplete=yes; fi
+        [ -z "$is_incomplete" ] || return 0
         if is_due; then run "$@"; fi
     done
 }
@@ -123,6 +143,7 @@ first_type=$(filesystem_type) || give_up "it cannot be read"
 watcher='' failures=0
 trap stop_watch EXIT
 while true; do
+    is_incomplete=
     if start_watch; then
         failures=0 pause=1
         run "$@" # from here on no change is missed, so the command may look
@@ -131,7 +152,7 @@ while true; do
         ((++failures < 3)) || give_up "$cause"
     fi
     stop_watch
-    echo "on-change: $dir was unreadable, unmounted or replaced; waiting to watch it again" >&2
+    [ -n "$is_incomplete" ] || echo "on-change: $dir was unreadable, unmounted or replaced; waiting to watch it again" >&2
     until is_back; do sleep 0.5; done
     cd "$PWD" 2>/dev/null || true # the working directory may have been in the old mount
 done

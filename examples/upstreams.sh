@@ -6,7 +6,7 @@
 #   upstreams.sh --once TREE/services NAME OUT          only writes it
 #
 # An instance announces itself with `echo 10.0.0.7:80 > TREE/services/web/$(hostname)` and takes itself away with rm. A list that would be
-# empty is not written: the balancer keeps the last instances that were known.
+# empty is not written: the balancer keeps the last instances that were known. Hidden files and backups, whose names end in ~, are no instances.
 #
 # While the tree is unreadable, OUT stays as it is, and --once fails. COMMAND is repeated until it has succeeded, as on-change.sh describes.
 # The empty file OUT.pending exists until then, so that the next start of this script repeats it too.
@@ -14,18 +14,23 @@ set -euo pipefail
 
 read_address() { # read_address FILE: sets `address`, which is empty if the file has gone or is private
     for _ in 1 2; do # A file that is being replaced can fail once.
-        if address=$(LC_ALL=C cat -- "$1" 2>&1); then return 0; fi
+        if address=$(cat -- "$1" 2>&1); then
+            address=${address%"${address##*[![:space:]]}"} # without trailing spaces and CR
+            return 0
+        fi
+        ls -- "${1%/*}" >/dev/null || return # In an outage, each file looks as if it had gone.
     done
-    case ${address##*: } in
-        'No such file or directory' | 'Is a directory' | 'Permission denied' | 'Too many levels of symbolic links' | 'Not a directory') address= ;;
-        *) echo "upstreams: $address" >&2; return 1 ;;
-    esac
+    if [[ -f $1 && -r $1 ]]; then
+        echo "upstreams: $address" >&2
+        return 1
+    fi
+    address=
 }
 
 # print_servers DIRECTORY: it uses find, because a wildcard takes an unreadable directory for an empty one.
 print_servers() {
     local name address
-    find "$1/" -mindepth 1 -maxdepth 1 ! -name '.*' -printf '%f\0' | sort -z | while LC_ALL=C IFS= read -r -d '' name; do
+    find "$1/" -mindepth 1 -maxdepth 1 ! -name '.*' ! -name '*~' -printf '%f\0' | sort -z | while LC_ALL=C IFS= read -r -d '' name; do
         read_address "$1/$name" || exit
         name=${name//[[:cntrl:]]/?} # a newline in it would end the comment
         if [[ $address =~ ^[A-Za-z0-9.:_-]+:[0-9]+$|^\[[0-9a-fA-F:]+\]:[0-9]+$ ]]; then
@@ -48,7 +53,13 @@ is_in_tree() { # is_in_tree PATH, which need not exist
 
 # is_unknown SERVICES NAME: the tree is there, but the service has no directory yet.
 is_unknown() {
-    [[ $(LC_ALL=C stat "$1/$2" 2>&1) == *': No such file or directory' ]] && { [ -d "$1" ] || is_in_tree "$1"; }
+    local above=$1
+    [[ ! -e $1/$2 && ! -L $1/$2 ]] || return
+    until [ -e "$above/" ]; do
+        [[ $above == */* ]] || return
+        above=${above%/*}
+    done
+    ls -- "$above/." &>/dev/null && [ ! -e "$1/$2" ] && { [ -d "$1" ] || is_in_tree "$1"; }
 }
 
 update() {

@@ -89,6 +89,127 @@ publish() { "$QUORUMFS" publish "$S/abc" "$T/topic" >/dev/null; }
     exits sub 3
 }
 
+compact_all() {
+    echo x | tee other{1,2}
+    rev >"$MNT/.quorum/compact"
+}
+
+end_when_idle() {
+    wait_until 10 grep "^$(rev) " "$S/state.idle"
+    end sub
+}
+
+@test "a quiet topic's subscriber starts again after a compaction, unless it has missed a message" {
+    echo a >topic/a
+    subscribe cat
+    end_when_idle
+    compact_all
+    subscribe "${FAILS_AT_B[@]}" "$S/failed"
+    wait_until 10 grep "^$(rev) " "$S/state.idle"
+    echo x >other
+    rev >"$MNT/.quorum/compact"
+    echo b >topic/b
+    exits sub 7
+    subscribe cat
+    prints sub 'a b b'
+    end_when_idle
+    echo c >topic/c
+    rm topic/c
+    compact_all
+    subscribe cat
+    exits sub 3
+}
+
+# start_as_user NAME SCRIPT ARGUMENT...
+start_as_user() {
+    cp "$QFS_EXAMPLES/$2" "$S"
+    chown -R 1234 "$S"
+    QFS_EXAMPLES=/usr/bin start "$1" setpriv --reuid 1234 --regid 1234 --clear-groups "$S/$2" "${@:3}"
+}
+
+@test "a user's subscriber gets what root copies in, once it is readable" {
+    start_as_user sub subscribe.sh "$MNT" "$t/topic" "$S/state" sh -c 'echo "<$(cat)>"'
+    mkdir -p "$S"/{d7,d8,d9/private}
+    for name in 1 2 3 4 5 6 d7/7 d8/8 d9/9 d9/private/10; do echo "${name##*/}" >"$S/$name"; done
+    chmod 700 "$S/d9/private"
+    install -m 600 "$S/6" topic
+    mv "$S/1" topic
+    cp -p "$S/2" topic
+    tar -cC "$S" 3 | tar -xC topic
+    rsync -a "$S/4" topic
+    install -m 644 "$S/5" topic
+    chmod 644 topic/6
+    cp -a "$S/d7" topic
+    rsync -a "$S/d8" topic
+    mv "$S/d9" .
+    mv d9 topic
+    chmod 755 topic/d9/private
+    prints sub "$(echo \<{1..10}\>)"
+    chmod 700 topic
+    echo 11 >topic/11
+    chmod 755 topic
+    echo 12 >topic/12
+    prints sub "$(echo \<{1..12}\>)"
+}
+
+@test "a user's subscriber skips no message whose directory was closed later" {
+    echo a >topic/a
+    chmod 700 topic
+    start_as_user sub subscribe.sh "$MNT" "$t/topic" "$S/state" cat
+    exits sub 1
+    chmod 755 topic
+    echo b >topic/b
+    start_as_user sub subscribe.sh "$MNT" "$t/topic" "$S/state" cat
+    prints sub 'a b'
+}
+
+@test "a user's on-change.sh watches a directory that was private at first" {
+    start_as_user watch on-change.sh topic sh -c 'cat topic/*/a 2>/dev/null || ls topic; echo run'
+    wait_until 10 grep run "$S/watch.out"
+    mkdir -m 700 topic/abc
+    wait_until 10 grep abc "$S/watch.out"
+    cp -a "$S/abc" topic
+    wait_until 10 grep -x a "$S/watch.out"
+    for text in first second third; do
+        echo $text >topic/abc/a
+        wait_until 10 grep $text "$S/watch.out"
+    done
+}
+
+@test "the scripts do not depend on the wording of other programs' errors" {
+    local tool txn=$MNT/.quorum/txn/$t
+    for tool in cat stat; do
+        printf '#!/bin/sh\n%s "$@" 2>/dev/null || { echo "os error" >&2; exit 1; }\n' "$(command -v $tool)" |
+            install -D /dev/stdin "$S/bin/$tool"
+    done
+    mkdir "$txn"
+    echo a:1 >"$txn/tree/$t/topic/new"
+    mv "$txn/tree/$t/topic/"{new,a}
+    echo >"$txn/commit"
+    mkdir -p topic/directory/below
+    ln -s nothing topic/link
+    PATH=$S/bin:$PATH subscribe cat
+    prints sub a:1
+    for name in unknown topic; do PATH=$S/bin:$PATH "$QFS_EXAMPLES/upstreams.sh" --once . $name "$S/list"; done
+    PATH=$S/bin:$PATH start watch on-change.sh topic/directory sh -c 'ls -d topic/directory || echo gone'
+    wait_until 10 test -s "$S/watch.out"
+    mkdir "$txn.2"
+    rm -r "$txn.2/tree/$t/topic/directory"
+    echo >"$txn.2/commit"
+    wait_until 10 grep gone "$S/watch.out"
+}
+
+@test "upstreams.sh takes CRLF and trailing spaces, and leaves out backups" {
+    printf 'a:1\r\n' | tee topic/a topic/a~
+    printf 'b:2 \t\n' >topic/b
+    "$QFS_EXAMPLES/upstreams.sh" --once . topic "$S/list"
+    holds "$S/list" 'upstream topic {\n    server a:1; # a\n    server b:2; # b\n}\n'
+}
+
+@test "subscribe.sh refuses an empty topic" {
+    fails_with 'empty string' within 10 "$QFS_EXAMPLES/subscribe.sh" "$MNT" '' "$S/state" cat
+}
+
 @test "a busy queue takes a dead worker's job back at once" {
     cp -r "$S/abc" todo
     TTL=3600 start dead work-queue.sh . "${JOB[@]}" "$S/never"
