@@ -34,7 +34,7 @@ packages_of_ci=(libhttp-parser-dev liblz4-dev linux-libc-dev-arm64-cross linux-l
     clang-format clang-tidy shellcheck shfmt black mypy pyflakes3 lintian dpkg-dev file
     man-db groff-base bash-completion make patch systemd libarchive-tools cpio xz-utils
     qemu-system-x86 xfsprogs btrfs-progs prometheus nginx faketime iptables psmisc
-    nodejs default-jre-headless ca-certificates-java gawk mawk)
+    nodejs default-jre-headless ca-certificates-java gawk mawk patchelf)
 if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
     packages_of_ci+=(libfuse2 libraft-dev)
 else
@@ -124,6 +124,8 @@ prepare() {
     install_packages "${packages_of_quick[@]}" "${packages_of_mounts[@]}" "${packages_of_ci[@]}" "$@"
     choose_tmpdir
     tests/etcd/newer.sh >/dev/null
+    tests/lib/userland.sh uutils >/dev/null
+    ! command -v micromamba >/dev/null || tests/lib/userland.sh conda >/dev/null
     tests/lib/unpacked.sh fips myhostname recipes >/dev/null
     grep -qx VERSION_CODENAME=bookworm /etc/os-release || unpack_old_libraft
 }

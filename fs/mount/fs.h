@@ -99,6 +99,7 @@ struct fs {
     struct lock_client *lock_client; /* locks.c */
     struct walk *walks;              /* walk.c: by thread */
     struct move_wait *moves;         /* moves.c: who waits */
+    struct until *untils;            /* until.c: the requests that wait */
     struct fence_wait *fences;       /* fence.c: the requests that wait */
     int64_t expire_ns;               /* grant.c: when it looks for old grants; 0: there are none */
     int64_t leaving_until_ns; /* gate.c: so long the kernel keeps no attributes of the root */

@@ -8,6 +8,7 @@ teardown_file() { cluster_file_end; }
 
 setup() {
     enter_cluster_test
+    [[ $BATS_TEST_DESCRIPTION != *large* ]] || export PADDING=140000
     python3 "$BATS_TEST_DIRNAME/whole.py" write "$M1/$T" 3>&- &
     writer=$!
     wait_until 30 test -s "$M2/$T"
@@ -22,7 +23,7 @@ teardown() {
 # reads_whole COMMAND...: it gets a file and a count, and prints a line for each of so many reads.
 reads_whole() {
     local count
-    count=$(rounds_of 1000 10000)
+    count=$(rounds_of "${EVERYDAY:-1000}" 10000)
     within 600 "$@" "$M2/$T" "$count" >"$QFS_ROOT/reads"
     python3 "$BATS_TEST_DIRNAME/whole.py" judge "$QFS_ROOT/reads" "$count" >&3
 }
@@ -60,4 +61,34 @@ class Read {
 }
 END
     reads_whole java "$QFS_ROOT/Read.java"
+}
+
+@test "uutils cat" {
+    EVERYDAY=300 reads_whole python3 "$BATS_TEST_DIRNAME/whole.py" run "$("$QFS_LIB/userland.sh" uutils)/bin/cat"
+}
+
+needs_conda() {
+    command -v micromamba >/dev/null || skip "micromamba is missing"
+    conda=$("$QFS_LIB/userland.sh" conda)
+}
+
+@test "GNU cat 9.11, which splices a large file" {
+    needs_conda
+    EVERYDAY=300 reads_whole python3 "$BATS_TEST_DIRNAME/whole.py" run "$conda/bin/cat"
+}
+
+@test "PowerShell and .NET, which take a shared flock" {
+    needs_conda
+    cat >"$QFS_ROOT/read.ps1" <<'END'
+param($path, [int]$count)
+for ($i = 0; $i -lt $count; $i++) {
+    switch ($i % 3) {
+        0 { ((Get-Content $path) -join " ") + " " }
+        1 { [IO.File]::ReadAllText($path).Replace("`n", " ") }
+        2 { [Text.Encoding]::ASCII.GetString([IO.File]::ReadAllBytes($path)).Replace("`n", " ") }
+    }
+}
+END
+    HOME=$QFS_ROOT POWERSHELL_TELEMETRY_OPTOUT=1 POWERSHELL_UPDATECHECK=Off \
+        DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1 reads_whole "$conda/bin/pwsh" "$QFS_ROOT/read.ps1"
 }

@@ -1,9 +1,13 @@
 """The writer, the judge and Python's reader for whole.bats. A read is printed as one line."""
 
 import itertools
+import os
+import subprocess
 import sys
 import time
 from pathlib import Path
+
+PADDING = "." * int(os.environ.get("PADDING", 0))  # each version begins with it
 
 
 def version(number: int) -> str:
@@ -12,7 +16,7 @@ def version(number: int) -> str:
 
 def write(path: Path) -> None:
     for number in itertools.count():
-        path.write_text(version(number))
+        path.write_text(PADDING + version(number))
         time.sleep(0.002 * (number % 4))
 
 
@@ -21,6 +25,12 @@ def read(path: Path, count: int) -> None:
         with path.open() as file:
             first = file.readline() if number % 2 else ""
             print((first + file.read()).replace("\n", " "))
+
+
+def run(program: str, path: str, count: int) -> None:
+    for _ in range(count):
+        text = subprocess.check_output([program, path], text=True)
+        print(text.removeprefix(PADDING).replace("\n", " "))
 
 
 def judge(path: Path, count: int) -> None:
@@ -34,5 +44,7 @@ def judge(path: Path, count: int) -> None:
 
 if sys.argv[1] == "write":
     write(Path(sys.argv[2]))
+elif sys.argv[1] == "run":
+    run(sys.argv[2], sys.argv[3], int(sys.argv[4]))
 else:
     {"read": read, "judge": judge}[sys.argv[1]](Path(sys.argv[2]), int(sys.argv[3]))

@@ -14,6 +14,8 @@ fs/cmd/follow/hangup.c: static volatile sig_atomic_t has_come;
 fs/cmd/migrate/migrate.c: static volatile sig_atomic_t stop;
 made of the table of settings, once
 fs/common/settings/opts.c: static const char *names[N_ROWS + 1];
+these threads may outlive their mount
+fs/mount/tree/splice.c: static atomic_int n_threads;
 a thread serves one mount
 fs/mount/host/kernel.c: static _Thread_local bool is_loop;
 what the kernel tells of processes is the same for all mounts

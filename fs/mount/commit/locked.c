@@ -93,8 +93,20 @@ bool locked_asks_as(const struct handle *writer, struct asker who)
                           who.fd); /* it has inherited that one, or opened it for writing */
 }
 
+/* A process sees its own writes through each descriptor that its lock covers. */
+static void show_to_shared_readers(const struct handle *writer)
+{
+    for (const struct file_lock *l = holder_locks(writer->in); l; l = l->next)
+        if ((l->h->tgid == writer->tgid || l->pid == writer->tgid) && holder_is_shared_reader(l->h))
+            cursor_follow(l->h);
+}
+
 int locked_catch_up(struct handle *h)
 {
+    if (holder_is_shared_reader(h))
+        return 0;
+    if (h->writable && holder_lock_of(h))
+        show_to_shared_readers(h);
     return holder_may_be(h) ||
                    ((draft_is_dirty(&h->draft) || h->draft.sent) && !draft_is_whole(&h->draft))
                ? cursor_catch_up(h)

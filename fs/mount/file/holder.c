@@ -54,6 +54,13 @@ bool holder_may_be(const struct handle *h)
     return holder_lock_of(h) != NULL;
 }
 
+bool holder_is_shared_reader(const struct handle *h)
+{
+    const struct file_lock *l = !h->writable && h->n_locks == 1 ? holder_lock_of(h) : NULL;
+
+    return l && l->whole && !l->exclusive;
+}
+
 bool holder_is_thread(const struct inode *in, pid_t tid, bool writes)
 {
     const pid_t tgid = proc_tgid(tid), session = proc_session(tid);

@@ -113,8 +113,21 @@ struct call {
     unsigned long args[6];
 };
 
+typedef ssize_t (*read_text_cb)(pid_t tid, struct call *c);
+
+static ssize_t read_kept(pid_t tid, struct call *c)
+{
+    return proc_kept_read(tid, PROC_SYSCALL, c->text, sizeof c->text);
+}
+
+/* For a read that can block: the kept files have a lock, which the FUSE loop takes. */
+static ssize_t read_anew(pid_t tid, struct call *c)
+{
+    return proc_read_text(tid, "syscall", c->text, sizeof c->text);
+}
+
 /* Reads number and arguments. Anything but OTHER: they are not known. */
-static enum proc_call read_call(pid_t tid, struct call *c)
+static enum proc_call read_call(pid_t tid, read_text_cb read_text, struct call *c)
 {
     enum { TRIES = 8 }; /* a thread that has just sent its request may not sleep yet */
     unsigned long sp;
@@ -124,7 +137,7 @@ static enum proc_call read_call(pid_t tid, struct call *c)
     if (FAILPOINT("fs.call.awake"))
         return PROC_CALL_AWAKE;
     c->len = 0;
-    for (int i = 0; i < TRIES && (c->len = proc_kept_read(tid, PROC_SYSCALL, c->text, sizeof c->text)) > 0 && c->text[0] == 'r'; i++)
+    for (int i = 0; i < TRIES && (c->len = read_text(tid, c)) > 0 && c->text[0] == 'r'; i++)
         ; /* "running" */
     if (c->len > 0 && c->text[0] == 'r')
         return PROC_CALL_AWAKE;
@@ -138,7 +151,7 @@ enum proc_call proc_call_of(pid_t tid, uint64_t *shape)
 {
     uint64_t hash = UINT64_C(0xcbf29ce484222325);
     struct call c;
-    enum proc_call kind = read_call(tid, &c);
+    enum proc_call kind = read_call(tid, read_kept, &c);
 
     if (kind != PROC_CALL_OTHER)
         return kind;
@@ -152,7 +165,7 @@ enum proc_call proc_call_of(pid_t tid, uint64_t *shape)
 struct proc_seen proc_see(pid_t tid)
 {
     struct call c;
-    struct proc_seen seen = {.kind = read_call(tid, &c), .fd = PROC_BY_UNKNOWN};
+    struct proc_seen seen = {.kind = read_call(tid, read_kept, &c), .fd = PROC_BY_UNKNOWN};
 
     if (seen.kind != PROC_CALL_OTHER)
         return seen;
@@ -166,6 +179,15 @@ struct proc_seen proc_see(pid_t tid)
     else if (seen.kind != PROC_CALL_UNKNOWN || seen.opens)
         seen.fd = PROC_BY_PATH;
     return seen;
+}
+
+enum proc_call proc_see_splice(pid_t tid, bool *splices)
+{
+    struct call c;
+    const enum proc_call kind = read_call(tid, read_anew, &c);
+
+    *splices = kind == PROC_CALL_OTHER && c.nr == SYS_splice && c.args[1] == 0;
+    return kind;
 }
 
 /* Scopes 1 and 2 of Yama let a process look if it has CAP_SYS_PTRACE. Scope 3 lets nobody look. */

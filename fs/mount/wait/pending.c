@@ -16,6 +16,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -372,6 +373,11 @@ void pending_drain(struct fs *fs)
     }
     if (q->look)
         pending_look(q);
+}
+
+int pending_dup_wake(struct fs *fs)
+{
+    return fcntl(fs->pending->wake, F_DUPFD_CLOEXEC, 0);
 }
 
 void pending_woken(struct fs *fs)

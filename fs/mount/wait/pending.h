@@ -102,6 +102,7 @@ int pending_post(struct fs *fs, pending_settle_cb settle, void *data);
 int pending_open(struct fs *fs, const struct pending_hooks *hooks); /* makes fs->pending; 0 or QE_* */
 void pending_close(struct fs *fs);     /* when nothing is pending */
 int pending_fd(struct fs *fs);         /* readable when pending_woken has something to do */
+int pending_dup_wake(struct fs *fs);   /* the caller owns it: an eventfd whose writes wake the loop; or -1 */
 void pending_drain(struct fs *fs);     /* settles; looks at the callers that got a signal */
 void pending_woken(struct fs *fs);     /* the same, when pending_fd is readable */
 bool pending_none(struct fs *fs);      /* nothing waits */

@@ -228,6 +228,12 @@ void inode_unused(struct fs *fs, struct inode *in)
     (void)fs, (void)in;
 }
 
+bool holder_is_shared_reader(const struct handle *h)
+{
+    (void)h;
+    return false; /* no file here has a content */
+}
+
 void cursor_outdate(struct handle *h)
 {
     (void)h;

@@ -1,0 +1,84 @@
+#!/usr/bin/env bats
+# Programs that read by splice(2), or under a shared flock, get one version.
+load ../lib/harness
+setup_file() { mount_file; }
+teardown_file() { unmount_file; }
+setup() { enter_test; }
+teardown() { leave_test; }
+
+@test "a copy by splice that can turn to read gets one version" {
+    [[ ${QFS_TEST_FAILPOINTS:-} != *fs.call.fo* ]] || skip "the daemon cannot see system calls"
+    put f 10.0.0.7:80
+    within 60 python3 - <<'END'
+import errno, os, subprocess
+fd, (out, into) = os.open("f", os.O_RDONLY), os.pipe()
+def piece():
+    try:
+        return os.read(out, os.splice(fd, into, 4096))
+    except OSError as error:
+        assert error.errno == errno.EINVAL
+        return os.read(fd, 4096)
+seen = piece()
+subprocess.run("printf 192.168.100.200:8080 >f", shell=True, start_new_session=True, check=True)
+seen += piece()
+assert seen == b"10.0.0.7:80", seen
+END
+}
+
+@test "sendfile, a splice with an offset, and a mapping are served, also after a refusal" {
+    put f value
+    same busybox "$(busybox cat f)" value
+    within 60 python3 - <<'END'
+import contextlib, mmap, os
+out, into = os.pipe()
+for copy in (lambda: os.sendfile(into, fd, None, 99), lambda: os.sendfile(into, fd, 0, 99),
+             lambda: os.splice(fd, into, 99, 0),
+             lambda: os.write(into, mmap.mmap(fd, 0, mmap.MAP_PRIVATE))):
+    fd = os.open("f", os.O_RDONLY)
+    with contextlib.suppress(OSError):
+        os.splice(fd, os.pipe()[1], 99)
+    os.lseek(fd, 0, os.SEEK_SET)
+    assert os.read(out, copy()) == b"value"
+END
+}
+
+@test "a reader under a shared flock moves at the grant, and then keeps its version" {
+    put f before
+    actor_start A setsid
+    A open 3 f r
+    put f 10.0.0.7:80
+    A flock 3 s
+    same start "$(A read 3 4 && said)" 10.0
+    put f 192.168.100.200:8080
+    A open 4 f r
+    A flock 4 s
+    same rest "$(A read 3 99 && said)" .0.7:80
+    same "from the start" "$(A pread 3 0 99 && said)" 192.168.100.200:8080
+}
+
+@test "it still sees what its own process writes" {
+    put f 0123456789
+    within 60 python3 - <<'END'
+import fcntl, os
+reader = os.open("f", os.O_RDONLY)
+fcntl.flock(reader, fcntl.LOCK_SH)
+assert os.read(reader, 2) == b"01"
+writer = os.open("f", os.O_WRONLY)
+os.pwrite(writer, b"ab", 2)
+assert os.read(reader, 2) == b"ab"
+os.pwrite(writer, b"cd", 4)
+os.close(writer)
+assert os.read(reader, 2) == b"cd"
+END
+}
+
+@test "a look at the caller that hangs holds up neither the read nor a stop" {
+    needs_failpoints
+    put f value
+    daemon_stop
+    touch "$S/hold"
+    QUORUMFS_FAILPOINTS=fs.splice.look=hold:$S/hold daemon_start
+    same content "$(within 30 busybox cat "$T/f")" value
+    daemon_stop
+    daemon_start
+}
