@@ -33,8 +33,7 @@ case ${1:-} in
         mkdir "$lease"
         trap 'rmdir "$lease"' ERR
         /bin/echo "$3" >"$lease/ttl"
-        echo "${4:-}" >"$lease/keys/$2/$id"
-        sync "$lease/keys/$2/$id"
+        echo "${4:-}" | dd of="$lease/keys/$2/$id" conv=fsync status=none # it fails if the write is lost
         echo "$token"
         ;;
 esac

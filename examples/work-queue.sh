@@ -31,8 +31,8 @@ join() {
     name=${lease##*/}
     echo "${TTL:-10}" >"$lease/ttl"
     exec 9>"$lease/alive"
-    echo "$HOSTNAME $$" >"$lease/keys/${queue#"$mnt"/}/workers/$name" # before doing/NAME, which is anybody's without it
-    sync "$lease/keys/${queue#"$mnt"/}/workers/$name" # a shell does not tell when a close fails; this does
+    # This comes before doing/NAME, which is anybody's without it. A shell does not tell when a write is lost, but dd does.
+    echo "$HOSTNAME $$" | dd of="$lease/keys/${queue#"$mnt"/}/workers/$name" conv=fsync status=none
 }
 
 wait_for_majority() { # fails when the mount has ended
@@ -47,12 +47,13 @@ keep_lease() { # a restart of the member can end the open file, but not the leas
 }
 
 take_back() { # of workers that have gone
-    local dir
+    local dir living
     for dir in "$queue"/doing/*/; do
         dir=${dir%/}
         [ -d "$dir" ] && [ ! -e "$queue/workers/${dir##*/}" ] || continue
-        # In an outage, that test fails for living workers too.
-        [[ $(LC_ALL=C stat "$queue/workers/${dir##*/}" 2>&1) == *': No such file or directory' ]] || continue
+        # In an outage, that test fails for living workers too. The status of a listing tells the two apart.
+        living=$(find "$queue/workers/" -mindepth 1 -maxdepth 1 -printf '/%f/' 2>/dev/null) || continue
+        [[ $living != */"${dir##*/}"/* ]] || continue
         find "$dir" -type f -exec mv -n -t "$queue/todo" {} + 2>/dev/null || true
         rmdir "$dir" 2>/dev/null || true
     done

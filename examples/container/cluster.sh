@@ -522,8 +522,7 @@ do_backup() {
     [ -n "$sound" ] || die "no member that runs has data"
     temporary=$(mktemp "$1.XXXXXX")
     trap 'rm -f "$temporary"' EXIT
-    step "$sound" backup | gzip -d >"$temporary"
-    sync -- "$temporary"
+    step "$sound" backup | gzip -d | dd of="$temporary" bs=64K conv=fsync status=none
     mv "$temporary" "$1"
 }
 

@@ -135,8 +135,21 @@ below() { (cd "$L/$1/keys" && find . -type f | sed 's/..//' | sort | paste -sd' 
     fails_with 'not permitted' mv -T "$L/a" "$L/b"
     same touch "$(syscall open "$L/new" 101)" ENOENT
     same create "$(syscall open "$L/a/new" 101)" EPERM
-    fails_with 'not permitted' chmod 700 "$L/a"
+    fails_with 'not permitted' chmod 700 "$L/a/ttl"
+    fails_with 'not permitted' setpriv --reuid 65534 chmod 700 "$L/a"
     fails_with 'not permitted' chown 1 "$L/a"
+}
+
+@test "the chmod that some mkdir(1) add is ignored, as for transactions and bookmarks" {
+    local kind mode
+    for kind in leases txn bookmarks; do
+        mkdir "$MNT/.quorum/$kind/a"
+        mode=$(stat -c %a "$MNT/.quorum/$kind/a")
+        chmod 775 "$MNT/.quorum/$kind/a"
+        same "mode in $kind" "$(stat -c %a "$MNT/.quorum/$kind/a")" "$mode"
+        fails_with 'not permitted' chmod 775 "$MNT/.quorum/$kind"
+        rmdir "$MNT/.quorum/$kind/a"
+    done
 }
 
 # ---- ttl, remaining, touch ------------------------------------------------------------------------------------------------------

@@ -129,7 +129,9 @@ static void bookmarks_setattr(fuse_req_t req, fuse_ino_t node, struct stat *attr
     struct bookmark_key key;
 
     (void)attr, (void)fi;
-    if (valid & (FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID) || !(valid & FUSE_SET_ATTR_SIZE))
+    if (control__is_chmod(valid) && key_of(fs_of(req), node, &key) && key.kind == 'd')
+        bookmarks_getattr(req, node);
+    else if (valid & (FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID) || !(valid & FUSE_SET_ATTR_SIZE))
         fuse_reply_err(req, EPERM);
     else if (!key_of(fs_of(req), node, &key) || key.kind != 'f')
         fuse_reply_err(req, EACCES);

@@ -91,4 +91,11 @@ extern const struct control_view control__locks_view; /* locks.c: locks/ */
 /* NULL: there is no such view. */
 const struct control_view *control__view_of(fuse_ino_t node);
 
+/* A directory that mkdir makes here has a fixed mode. Some mkdir(1) set the mode once more by chmod,
+ * so that is ignored too. */
+static inline bool control__is_chmod(int valid)
+{
+    return (valid & ~FUSE_SET_ATTR_CTIME) == FUSE_SET_ATTR_MODE;
+}
+
 #endif

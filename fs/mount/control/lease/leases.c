@@ -251,7 +251,9 @@ static void leases_setattr(fuse_req_t req, fuse_ino_t node, struct stat *attr, i
     const int times = FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_MTIME | FUSE_SET_ATTR_ATIME_NOW | FUSE_SET_ATTR_MTIME_NOW;
 
     (void)attr, (void)fi;
-    if (valid & (FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID) || is_root(node))
+    if (control__is_chmod(valid) && !is_root(node) && part_of(node) == PART_DIR)
+        leases_getattr(req, node);
+    else if (valid & (FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID) || is_root(node))
         fuse_reply_err(req, EPERM);
     else if (valid & times && part_of(node) == PART_DIR)
         renew(req, id_of(node));

@@ -700,10 +700,10 @@ static void txn_view_setattr(fuse_req_t req, fuse_ino_t node, struct stat *attr,
 {
     int file = FILE_DIR;
     const struct txn *t = txn_of_node(fs_of(req), node, &file);
-    const bool is_copy = t && file == FILE_TAR && t->tar;
+    const bool is_ignored = t && (file == FILE_DIR ? control__is_chmod(valid) : file == FILE_TAR && t->tar);
 
     (void)attr, (void)fi;
-    if (!is_copy && (valid & (FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID) || !(valid & FUSE_SET_ATTR_SIZE)))
+    if (!is_ignored && (valid & (FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID) || !(valid & FUSE_SET_ATTR_SIZE)))
         fuse_reply_err(req, EPERM);
     else
         txn_view_getattr(req, node);
