@@ -81,7 +81,6 @@ struct fs {
     bool initialized; /* the kernel has said hello: the tree is usable */
     bool shared_mmap; /* device.c: the kernel can MAP_SHARED with direct io, and is still to be asked to */
     struct {                   /* host/features.h */
-        bool keeps_replaced;   /* the kernel leaves a link to a file that a rename has replaced */
         bool splices_by_reads; /* it is so old that it sends sendfile(2) and splice(2) as plain reads; newer ones may too */
         unsigned lacks;        /* a bit for each enum lack that was told */
     } features;

@@ -22,6 +22,7 @@ EXPECTED = {
     errno.ENOSPC,
     errno.ESHUTDOWN,
     errno.ECONNABORTED,
+    errno.ENOMEM,  # of a lookup, as the daemon crashes
     errno.ENOTCONN,
 }
 

@@ -63,7 +63,8 @@ bool endpoint_is_outage(int error)
 
 bool endpoint_has_restarted(int error)
 {
-    return error == ESTALE || error == ECONNABORTED || error == EINTR;
+    /* The keeper answers ENOMEM where the kernel must keep a name. Earlier ones answered EINTR. */
+    return error == ESTALE || error == ECONNABORTED || error == ENOMEM || error == EINTR;
 }
 
 int endpoint_note_outage(struct client *c, int error)

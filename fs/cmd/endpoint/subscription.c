@@ -244,7 +244,9 @@ static int read_stream(struct subscription *s)
 
     if (n > 0 && first == 0) /* the log has had these events already */
         return 0;
-    if (n <= 0 && endpoint_has_restarted(error)) {
+    /* A second ENOMEM at the same revision comes from the limit of streams, not from a crash. */
+    if (n <= 0 && endpoint_has_restarted(error) && (error != ENOMEM || s->refused != s->head + 1)) {
+        s->refused = error == ENOMEM ? s->head + 1 : 0;
         status = reopen_stream(s);
     } else if (n <= 0) {
         s->c->outage = CLIENT_EXIT_UNREACHABLE;

@@ -11,9 +11,9 @@
 #include "fs/mount/host/proc.h"
 #include "store/base/failpoint.h"
 
-/* The first minor versions of the protocol whose kernels behave in the newer way. Later kernels
- * splice by plain reads again, and the protocol does not tell which ones. */
-enum { MINOR_UNLINKS_REPLACED = 35 /* Linux 5.16 */, MINOR_SPLICES_PAGES = 39 /* Linux 6.6 */ };
+/* Kernels with an older protocol splice by plain reads, and so do some with a newer one. This only
+ * chooses a warning. No answer may depend on a version, since vendors port single changes back. */
+enum { MINOR_SPLICES_PAGES = 39 /* Linux 6.6 */ };
 enum { FIRST_WARNING = 2 }; /* control/status.c sets the warnings before it */
 _Static_assert(FIRST_WARNING + LACKS_N == REPLICA_OWNER_WARNINGS, "each lack has its warning");
 
@@ -87,6 +87,5 @@ int features_try(struct fs *fs)
 
 void features_hello(struct fs *fs, unsigned minor)
 {
-    fs->features.keeps_replaced = minor < MINOR_UNLINKS_REPLACED;
     fs->features.splices_by_reads = minor < MINOR_SPLICES_PAGES;
 }

@@ -223,12 +223,13 @@ static bool told_names(const struct replay_mail *m)
 }
 
 /* Before Linux 5.16 a rename leaves a link to the file that it replaces, so watchers of that file get
- * no IN_DELETE_SELF. A worker shows it to the kernel once more, by a name that no file can have. */
+ * no IN_DELETE_SELF. A worker shows it to the kernel once more, by a name that no file can have.
+ * No version tells which kernels need that: RHEL 9 has the newer protocol and the older rename. */
 static void add_end(struct replay *r, const struct replay_mail *deleted)
 {
     const struct replay_item item = {.kind = REPLAY_END, .rev = deleted->rev, .applied_ns = deleted->applied_ns, .ino = deleted->ino, .parent = STORE_ROOT_INO};
 
-    if (r->fs->features.keeps_replaced && deleted->op == STORE_EV_DELETE && replay__is_known(r, deleted->ino))
+    if (deleted->op == STORE_EV_DELETE && replay__is_known(r, deleted->ino))
         add(r, &item, r->no_name, strlen(r->no_name), "", 0);
 }
 

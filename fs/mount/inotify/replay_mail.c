@@ -204,7 +204,7 @@ void replay_answered(struct fs *fs, int64_t rev, enum pending_news news)
         if (m->rev == rev && m->state == MAIL_OPEN) {
             m->state = state_of(news);
             any = true;
-            wake = wake || news != PENDING_ANNOUNCED || (m->op == STORE_EV_DELETE && fs->features.keeps_replaced);
+            wake = wake || news != PENDING_ANNOUNCED || m->op == STORE_EV_DELETE;
         }
     }
     while (r->open && r->open->state != MAIL_OPEN)

@@ -8,8 +8,7 @@
 
 #include "fs/mount/host/proc.h"
 
-enum { MINOR_KEEPS_ON_EINTR = 39 }; /* of the protocol: Linux 6.6 */
-enum { REQUEST_PAGES_MAX = 1024 };  /* more than libfuse lets a WRITE have */
+enum { REQUEST_PAGES_MAX = 1024 }; /* more than libfuse lets a WRITE have */
 
 size_t raw_request_size(void)
 {
@@ -66,17 +65,9 @@ bool raw_may_refuse(const struct fuse_in_header *h)
            h->opcode != FUSE_INTERRUPT && h->opcode != FUSE_INIT;
 }
 
-int raw_lookup_errno(const struct notebook *book)
+void raw_refuse(int device, const struct fuse_in_header *h, int error)
 {
-    struct fuse_init_in init;
-
-    memcpy(&init, (const char *)book->init + sizeof(struct fuse_in_header), sizeof init);
-    return init.minor >= MINOR_KEEPS_ON_EINTR ? EINTR : ENOMEM;
-}
-
-void raw_refuse(int device, const struct notebook *book, const struct fuse_in_header *h, int error)
-{
-    raw_fail(device, h->unique, h->opcode == FUSE_LOOKUP ? raw_lookup_errno(book) : error);
+    raw_fail(device, h->unique, h->opcode == FUSE_LOOKUP ? RAW_LOOKUP_ERRNO : error);
 }
 
 void old_workers_load(struct old_workers *w, const struct notebook *book)

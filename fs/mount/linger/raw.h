@@ -3,6 +3,7 @@
 #ifndef QFS_FS_RAW_H
 #define QFS_FS_RAW_H
 
+#include <errno.h>
 #include <linux/fuse.h>
 
 #include "fs/mount/host/notebook.h"
@@ -19,9 +20,9 @@ void raw_resend(
 /* Whether a process waits for the answer, and the daemon has nothing to free for the request. */
 bool raw_may_refuse(const struct fuse_in_header *h);
 /* The errno for a LOOKUP that cannot be served. After most errors the kernel would take the name
- * for gone, and unmount what is on it. */
-int raw_lookup_errno(const struct notebook *book);
-void raw_refuse(int device, const struct notebook *book, const struct fuse_in_header *h, int error);
+ * for gone, and unmount what is on it. Only some kernels also keep it after EINTR. */
+enum { RAW_LOOKUP_ERRNO = ENOMEM };
+void raw_refuse(int device, const struct fuse_in_header *h, int error);
 
 /* The replayers of earlier daemons. Their calls repeat old changes, and must not take effect. */
 struct old_workers {
