@@ -192,13 +192,25 @@ static int take_option(struct client *c, char *opt)
     return OPTS_EXIT_USAGE;
 }
 
+/* As strsep at a comma. A value in quotes may have commas, as the label of SELinux does. */
+static char *next_option(char **rest)
+{
+    char *option = *rest, *name_end = option + strcspn(option, "=,");
+    char *quote = strncmp(name_end, "=\"", 2) ? NULL : strchr(name_end + 2, '"');
+
+    if (quote)
+        *rest = quote;
+    strsep(rest, ",");
+    return option;
+}
+
 int member_options_take_list(struct client *c, const char *list)
 {
     char *rest = client_format(c, "%s", list);
     int status = 0;
 
     while (!status && rest)
-        status = take_option(c, strsep(&rest, ","));
+        status = take_option(c, next_option(&rest));
     return status;
 }
 

@@ -21,6 +21,7 @@ config/auto-replace 444 file
 config/close-timeout 444 file
 config/metrics 444 file
 config/closed 644 file
+config/context 444 file
 config/election-timeout 644 file
 config/etcd 444 file
 config/etcd-advertise 444 file

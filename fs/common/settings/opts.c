@@ -21,6 +21,7 @@
 #include "store/base/log.h"
 
 enum {
+    CONTEXT_MAX = 2000, /* all options of a mount have to fit in a page */
     TIMEOUT_MIN_MS = 100,
     TIMEOUT_MAX_MS = 600 * 1000,
 };
@@ -280,6 +281,32 @@ static int show_hard_links(const struct fs_options *o, struct buf *out)
     return buf_printf(out, "%s", o->links_copy ? "copy" : "no");
 }
 
+/* mount(8) has quotes around a label with a comma. No other quote may reach the kernel's options. */
+static int set_context(struct fs_options *o, const char *value)
+{
+    size_t len = strlen(value), colons = 0;
+
+    if (len >= 2 && value[0] == '"' && value[len - 1] == '"') {
+        value++;
+        len -= 2;
+    }
+    for (size_t i = 0; i < len; i++) {
+        if (!isalnum((unsigned char)value[i]) && !strchr("_-.,:", value[i]))
+            return QE_INVAL;
+        colons += value[i] == ':';
+    }
+    if (len > CONTEXT_MAX || (len > 0 && colons < 2))
+        return QE_INVAL;
+    free(o->context);
+    o->context = strndup(value, len);
+    return o->context ? 0 : QE_NOMEM;
+}
+
+static int show_context(const struct fs_options *o, struct buf *out)
+{
+    return buf_printf(out, "%s", o->context);
+}
+
 static int set_text(char **out, const char *value)
 {
     char *copy = strdup(value);
@@ -411,6 +438,7 @@ static const struct opts_row rows[] = {
     {"auto-replace", "yes", "yes or no", "a member with a damaged or outdated log joins again by itself", set_auto_replace, show_auto_replace},
     {"hard-links", "no", "no or copy", "whether link(2) is refused, or makes a copy", set_hard_links, show_hard_links},
     {"shared-mappings", "yes", "yes or no", "whether programs may map files with MAP_SHARED", set_shared_mappings, show_shared_mappings},
+    {"context", "", "a label like system_u:object_r:etc_t:s0, or nothing", "the SELinux label of all files of the mount", set_context, show_context},
     {"tls-ca", "", "the absolute path of a file, or nothing", "CA certificates: members without a certificate from one of them are refused", set_tls_ca, show_tls_ca},
     {"tls-cert", "", "the absolute path of a file, or nothing", "certificate of this machine, for members that ask for one", set_tls_cert, show_tls_cert},
     {"tls-key", "", "the absolute path of a file, or nothing if it stands in that of tls-cert", "key of that certificate", set_tls_key, show_tls_key},
@@ -653,6 +681,7 @@ void opts_free(struct fs_options *o)
     free(o->listen);
     free(o->advertise);
     free(o->seeds);
+    free(o->context);
     free(o->tls_ca);
     free(o->tls_cert);
     free(o->tls_key);

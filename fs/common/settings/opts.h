@@ -69,6 +69,7 @@ struct fs_options {
     bool auto_replace;
     bool links_copy;    /* hard-links = copy */
     bool no_shared_mappings; /* shared-mappings = no */
+    char *context;      /* the SELinux label of the mount, without quotes; or "" */
     char *tls_ca, *tls_cert, *tls_key; /* absolute paths, or "" */
     char *etcd;         /* the URLs at which etcd's API is served (url.h); "": it is not */
     char *etcd_advertise; /* the URLs for MemberList; "": those of `etcd` */

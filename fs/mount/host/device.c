@@ -20,6 +20,8 @@
 
 #include "fs/mount/host/beneath.h"
 #include "fs/mount/host/proc.h"
+#include "fs/mount/host/security.h"
+#include "store/base/crc32c.h"
 #include "store/base/failpoint.h"
 
 extern char **environ;
@@ -140,10 +142,15 @@ static int device_mount_root(struct fs *fs, bool replaces, struct buf *why)
     }
     buf_printf(&data, "fd=%d,rootmode=%o,user_id=%u,group_id=%u%s%s", fd, S_IFDIR, fs->owner_uid, fs->owner_gid,
                opt->allow_other ? ",allow_other" : "", opt->default_permissions ? ",default_permissions" : "");
+    if (*opt->context)
+        buf_printf(&data, ",context=\"%s\"", opt->context);
     m.data = buf_cstr(&data);
     if (replaces ? beneath_replace(&m) : mount(m.source, m.target, m.type, m.flags, m.data)) {
-        buf_printf(why, "cannot mount on \"%s\": %s%s", opt->mountpoint, strerror(errno),
-                   errno == EPERM ? "; a container needs --cap-add SYS_ADMIN --cap-add SYS_PTRACE" : "");
+        const int error = errno;
+
+        buf_printf(why, "cannot mount on \"%s\": %s%s", opt->mountpoint, strerror(error),
+                   error == EPERM ? "; a container needs --cap-add SYS_ADMIN --cap-add SYS_PTRACE" : "");
+        security_explain_mount(opt, error, why);
         err = QE_IO;
     }
     buf_fini(&data);
@@ -181,6 +188,10 @@ int device_mount(struct fs *fs, bool replaces, struct buf *why)
     int err;
 
     assert(fs->se && !fs->mounted);
+    if (*fs->opt->context && geteuid() != 0) { /* fusermount3 refuses it */
+        buf_printf(why, "cannot mount on \"%s\": the setting context can be used only by root", fs->opt->mountpoint);
+        return QE_INVAL;
+    }
     if (replaces && geteuid() != 0) {
         fs->mounted = true;
         device_unmount(fs);
@@ -189,6 +200,7 @@ int device_mount(struct fs *fs, bool replaces, struct buf *why)
         err = device_mount_root(fs, replaces, why);
     } else if (fuse_session_mount(fs->se, fs->opt->mountpoint)) {
         buf_printf(why, "cannot mount on \"%s\": fusermount3 (package fuse3) refused; check that this user owns the mount point, and that /etc/fuse.conf has user_allow_other if you use allow_other", fs->opt->mountpoint);
+        security_explain_fusermount(why);
         err = QE_IO;
     } else {
         err = device_attach(fs, fuse_session_fd(fs->se));
@@ -204,7 +216,10 @@ int device_mount(struct fs *fs, bool replaces, struct buf *why)
 
 uint64_t device_options(const struct fs_options *opt)
 {
-    return (uint64_t)opt->no_shared_mappings << 63 | (uint64_t)device_flags(opt) << 2 | (uint64_t)opt->allow_other << 1 | opt->default_permissions;
+    /* Without a label, the number has to stay what earlier releases have made. */
+    const uint64_t label = *opt->context ? crc32c(0, opt->context, strlen(opt->context)) | 1 : 0;
+
+    return (uint64_t)opt->no_shared_mappings << 63 | label << 31 | (uint64_t)device_flags(opt) << 2 | (uint64_t)opt->allow_other << 1 | opt->default_permissions;
 }
 
 int device_clone(struct fs *fs)

@@ -9,6 +9,7 @@
 
 #include "fs/common/mounts.h"
 #include "fs/mount/host/proc.h"
+#include "fs/mount/host/security.h"
 #include "store/base/failpoint.h"
 
 /* Kernels with an older protocol splice by plain reads, and so do some with a newer one. This only
@@ -77,6 +78,7 @@ int features_try(struct fs *fs)
         features_lack(fs, LACKS_EVENTS);
     if (fs->opt->kernel_opts && strstr(fs->opt->kernel_opts, "nosymfollow"))
         mounts_each(check_nosymfollow, fs);
+    security_check_label(fs->opt);
     /* Then only a LOOKUP tells stat from fstat (file/asker.h), so each walk has to cause one. */
     if (proc_calls_are_hidden()) {
         fs->needs_lookups = true;
