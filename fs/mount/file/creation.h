@@ -36,6 +36,8 @@ struct creation { /* of an inode that is LOCAL or SENT */
     size_t name_len;
     uint64_t name_hash;  /* store_name_hash of the two */
     pid_t session;       /* whose processes find the name */
+    bool is_being_opened, is_scanned; /* tree/scanner.h */
+    pid_t scanner;       /* is_scanned: by this session */
     uint32_t mode, uid, gid;
     uint32_t was_set;    /* STORE_ATTR_*: which of them a chmod or a chown has set */
     int64_t mtime_ns;    /* of the last write; or what utimens has set since */

@@ -94,13 +94,20 @@ void name_reply_entry(fuse_req_t req, const struct store_attr *attr, struct name
 bool name_lookup_pending(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     struct fs *fs = fs_of(req);
-    struct fuse_entry_param e = {0};
     struct creation *c = creation_find(fs, 0, parent, name, PROC_ANY_SESSION);
-    struct store_attr attr;
 
     if (c)
         c = creation_find(fs, 0, parent, name, proc_session(fuse_req_ctx(req)->pid));
-    if (!c || attr_of(fs, c->in->node, fuse_req_ctx(req)->pid, &attr))
+    return c && name_reply_pending(req, c);
+}
+
+bool name_reply_pending(fuse_req_t req, const struct creation *c)
+{
+    struct fs *fs = fs_of(req);
+    struct fuse_entry_param e = {0};
+    struct store_attr attr;
+
+    if (attr_of(fs, c->in->node, fuse_req_ctx(req)->pid, &attr))
         return false;
     e.ino = c->in->node;
     view_stat(&attr, attr.ino, &e.attr);

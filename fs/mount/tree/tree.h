@@ -25,6 +25,7 @@ void name_readlink(fuse_req_t req, fuse_ino_t node);
 int name_look(struct fs *fs, fuse_ino_t parent, const char *name, struct store_attr *attr);
 /* If the caller's session is making a file of that name, replies with it. False: it is not. */
 bool name_lookup_pending(fuse_req_t req, fuse_ino_t parent, const char *name);
+bool name_reply_pending(fuse_req_t req, const struct creation *c); /* the same with this one */
 /* For how many seconds the kernel may keep a name, and the attributes of its file. */
 struct name_timeouts {
     double name_s, attr_s;
