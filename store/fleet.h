@@ -84,5 +84,12 @@ bool store_entry_removes_reader(const void *data, size_t len);
  * bytes. 0 or QE_NOMEM. Any thread. */
 enum { STORE_NUMBERS_BYTES = 33 };
 int store_command_number(struct buf *encoded, uint64_t session, uint64_t seq, uint64_t acked);
+/* Gives an encoded command another time, unless that is 0, and one more condition, unless that is
+ * NULL. The condition has no name and no bytes. `encoded` has room for so many bytes. Any thread.
+ */
+enum { STORE_AMENDMENT_BYTES = 64 };
+struct store_condition;
+void store_command_amend(struct buf *encoded, int64_t time_ns,
+                         const struct store_condition *condition);
 
 #endif

@@ -7,6 +7,7 @@
  * When it goes wrong:
  *   another leader or term, a new connection      a new stream, with everything unanswered first (the store knows repetitions)
  *   the leader misses a part, or gave up its inbox   ForwardRestart: a new stream at the next tick
+ *   a short cut has delayed a commit              ForwardRestart, since the commit may need an amendment by now
  *   the leader's disk is full                     ForwardRefused: the request is answered, unless an earlier try may be in a log
  *   any message was lost, whatever the reason     nothing of ours was applied for a while: a new stream
  *   no leader                                     requests wait for their timeout; after two election timeouts only closes go on waiting
@@ -87,6 +88,7 @@ struct frame_in_making {
     struct buf payload;
     struct request_list taken;
     const struct replica_request *oldest; /* with which the window begins; NULL: none */
+    bool refuse_if_late;
 };
 
 /* A refused command may stay for as long as the leader's disk is full. It must not shut the window
@@ -103,8 +105,6 @@ static bool window_has_room(const struct submit *s, const struct frame_in_making
     const struct replica_request *oldest = f->oldest;
     size_t sent = s->proposed_bytes + f->payload.len;
 
-    if (req->priv.command.flags & SUBMIT_EARLY)
-        return false;
     if (!oldest)
         return true;
     return sent + req->priv.command.bytes.len <= SUBMIT_WINDOW_BYTES && req->priv.command.seq < oldest->priv.command.seq + SUBMIT_WINDOW_COMMANDS;
@@ -118,13 +118,14 @@ static uint32_t left_ms(const struct replica_request *req)
 }
 
 /* Takes what waits into one frame, at most as much as one entry holds. */
-static int take_frame(struct submit *s, struct frame_in_making *f)
+static int take_frame(struct replica *r, struct frame_in_making *f)
 {
+    struct submit *s = &r->submit;
     struct replica_request *req;
     int err = 0;
 
     f->oldest = first_not_refused(s->proposed.head);
-    while (!err && (req = s->waiting.head) != NULL && f->n < MEMBER_BATCH_COMMANDS) {
+    while (!err && (req = submit_peek(r)) != NULL && f->n < MEMBER_BATCH_COMMANDS) {
         size_t len = req->priv.command.bytes.len;
 
         if (!window_has_room(s, f, req)) {
@@ -138,6 +139,9 @@ static int take_frame(struct submit *s, struct frame_in_making *f)
             break;
         submit_take(s);
         request_push(&f->taken, req);
+        /* Only once for each command, so that it gets through a slow network too. */
+        if (req->priv.command.share.amendment && !(req->priv.command.flags & SUBMIT_SENT))
+            f->refuse_if_late = true;
         f->left_ms[f->n] = left_ms(req);
         f->len[f->n++] = (uint32_t)len;
         f->oldest = f->oldest ? f->oldest : first_not_refused(req);
@@ -158,6 +162,8 @@ static bool send_frame(struct replica *r, struct frame_in_making *f)
     forward.n_len = forward.n_left_ms = f->n;
     forward.left_ms = f->left_ms;
     forward.len = f->len;
+    forward.sent_ms = clock_realtime_ns() / 1000000;
+    forward.refuse_if_late = f->refuse_if_late;
     m.kind_case = QFS__PEER_MESSAGE__KIND_FORWARD;
     m.forward = &forward;
     s->position += f->n;
@@ -176,9 +182,10 @@ void forward_pump(struct replica *r)
     assert(s->leader != 0 && s->leader != r->id.member_id);
     while (more) {
         f.n = f.payload.len = 0;
+        f.refuse_if_late = false;
         pthread_mutex_lock(&s->lock);
         s->shut = false;
-        err = take_frame(s, &f);
+        err = take_frame(r, &f);
         pthread_mutex_unlock(&s->lock);
         more = f.n > 0 && !err;
         s->broken = err != 0 || (f.n > 0 && !send_frame(r, &f));

@@ -173,10 +173,11 @@ static int refusal(struct replica *r, const struct replica_request *req)
     return s->waiting_bytes > MEMBER_WAITING_BYTES ? QE_NOMEM : 0;
 }
 
-/* Encodes the command without its numbers, and leaves room for them and for a session that comes later. */
+/* Encodes the command without its numbers, and leaves room for them, for a session that comes later, and for an amendment. */
 static int encode(struct replica *r, struct replica_request *req, const struct store_command *cmd)
 {
     struct buf *bytes = &req->priv.command.bytes;
+    const size_t room = STORE_NUMBERS_BYTES + (req->priv.command.share.amendment ? STORE_AMENDMENT_BYTES : 0);
     struct store_command c = *cmd;
     struct utsname machine;
     int err;
@@ -188,8 +189,8 @@ static int encode(struct replica *r, struct replica_request *req, const struct s
     c.time_ns = cmd->time_ns && !steady_is_outvoted(&r->steady) ? cmd->time_ns : steady_checked_ns(&r->steady);
     err = store_command_encode(&c, bytes);
     if (!err)
-        err = buf_reserve(bytes, STORE_NUMBERS_BYTES);
-    return !err && bytes->len + STORE_NUMBERS_BYTES > SUBMIT_COMMAND_BYTES ? QE_FBIG : err; /* it could not be sent, and nothing after it */
+        err = buf_reserve(bytes, room);
+    return !err && bytes->len + room > SUBMIT_COMMAND_BYTES ? QE_FBIG : err; /* it could not be sent, and nothing after it */
 }
 
 /* Under the lock. */
@@ -322,6 +323,35 @@ static bool in_order(const struct request_list *first, const struct request_list
     const struct replica_request *last = first->head ? first->head->priv.prev : NULL; /* utlist.h: `prev` of the first is the last */
 
     return !last || !then->head || last->priv.command.flags & SUBMIT_SESSION || last->priv.command.seq < then->head->priv.command.seq;
+}
+
+/* Replaces the amendment of the last try, which is at the end of the bytes. */
+static void amend(struct replica *r, struct replica_request *req)
+{
+    const struct replica_amendment amendment = req->priv.command.share.amendment(req);
+    struct buf *bytes = &req->priv.command.bytes;
+    const size_t plain_len = bytes->len - req->priv.command.amendment_len;
+
+    if (!amendment.renews_time && !amendment.condition)
+        return;
+    r->submit.waiting_bytes -= bytes->len;
+    bytes->len = plain_len;
+    store_command_amend(bytes, amendment.renews_time ? steady_checked_ns(&r->steady) : 0, amendment.condition);
+    r->submit.waiting_bytes += bytes->len;
+    req->priv.command.amendment_len = (unsigned)(bytes->len - plain_len);
+}
+
+struct replica_request *submit_peek(struct replica *r)
+{
+    struct replica_request *req = r->submit.waiting.head;
+
+    if (req && req->priv.command.flags & SUBMIT_EARLY) {
+        r->submit.shut = true;
+        return NULL;
+    }
+    if (req && req->priv.command.share.amendment)
+        amend(r, req);
+    return req;
 }
 
 struct replica_request *submit_take(struct submit *s)

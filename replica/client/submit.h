@@ -107,6 +107,8 @@ bool submit_drain(struct replica *r, int64_t until_ns); /* waits until all are a
 void submit_end(struct replica *r, struct request_list *l, int err);
 
 /* Under the lock; for propose.c and forward.c. */
+/* The first that waits, with its bytes as they have to be sent now. NULL: none can be sent. */
+struct replica_request *submit_peek(struct replica *r);
 struct replica_request *submit_take(struct submit *s); /* the first that waits, out of its list; NULL: none */
 void submit_leave(struct submit *s);                   /* one that was taken will be answered, not proposed */
 void submit_drop(struct submit *s, struct request_list *list, struct replica_request *req); /* out of `waiting` or `proposed`, to be answered */

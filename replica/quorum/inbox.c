@@ -195,6 +195,21 @@ static enum inbox_verdict append(struct inboxes *in, struct inbox *box, const Qf
     return INBOX_TAKEN;
 }
 
+/* Notes how long the frame has taken. Returns whether it has to be refused for that. */
+static bool judge_transit(const struct inboxes *in, struct inbox *box, const Qfs__Forward *f, size_t len)
+{
+    const int64_t allowed_ms = INBOX_LATE_MS + (int64_t)len / INBOX_BYTES_PER_MS;
+    int64_t transit_ms;
+
+    if (f->sent_ms <= 0)
+        return false;
+    transit_ms = in->wall_ms - f->sent_ms;
+    if (box->was_late || transit_ms < box->transit_ms)
+        box->transit_ms = transit_ms;
+    box->was_late = f->refuse_if_late && transit_ms > box->transit_ms + allowed_ms;
+    return box->was_late;
+}
+
 enum inbox_verdict inbox_take(struct inboxes *in, uint32_t from, bool reader, const Qfs__Forward *f, const uint8_t *payload, size_t len)
 {
     struct inbox *box;
@@ -223,7 +238,7 @@ enum inbox_verdict inbox_take(struct inboxes *in, uint32_t from, bool reader, co
     }
     if (box->lost)
         return INBOX_RESTART;
-    if (f->first > box->next) {
+    if (f->first > box->next || judge_transit(in, box, f, len)) {
         inbox_lose(in, box);
         return INBOX_RESTART;
     }

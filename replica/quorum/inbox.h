@@ -27,6 +27,8 @@ enum {
     INBOX_READERS_BYTES = 128 << 20, /* of all readers together */
     INBOX_RESERVED_BYTES = 32 << 20, /* the last so many of those are for small inboxes, */
     INBOX_SMALL_BYTES = 16 << 10,    /* which hold at most this */
+    INBOX_LATE_MS = 500,             /* a frame is late if it takes so much longer than the quickest, */
+    INBOX_BYTES_PER_MS = 1000,       /* beyond the time for its bytes at this rate */
 };
 
 struct inbox_command {
@@ -45,6 +47,8 @@ struct inbox {
     uint64_t stream;     /* the newest one */
     uint64_t next;       /* position in it of the next command to come */
     bool lost;           /* something of the stream is missing: nothing more is taken from it */
+    int64_t transit_ms;  /* of the quickest frame, including the difference of the two clocks */
+    bool was_late;       /* a frame was refused for that. A clock may have moved, so the next stream measures again */
     struct inbox_command *head, *tail; /* owned; in order. `tail` counts only with a `head` */
     size_t bytes, n;     /* bytes: with the struct of each command */
     bool of_reader;      /* it changes only while the inbox is empty */
@@ -60,6 +64,7 @@ struct inbox_ring { /* inboxes that have commands */
 struct inboxes {
     uint64_t term;       /* of our leadership; 0: we do not lead */
     int64_t now_ns;      /* the caller of inbox_take sets it */
+    int64_t wall_ms;     /* likewise */
     struct inbox *all;   /* owned; a hash by sender */
     struct inbox_ring members, readers;
     struct inbox *empty; /* the one that has been idle for longest comes first */

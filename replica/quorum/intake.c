@@ -45,6 +45,7 @@ static void on_forward(struct replica *r, uint32_t from, const Qfs__Forward *f,
                        const uint8_t *payload, size_t len)
 {
     r->inboxes.now_ns = clock_boottime_ns();
+    r->inboxes.wall_ms = clock_realtime_ns() / 1000000;
     switch (inbox_take(&r->inboxes, from, !is_member(r, from), f, payload, len)) {
     case INBOX_TAKEN:
         propose_pump(r);

@@ -308,6 +308,18 @@ static bool encode_op(struct arena *a, const struct store_op *op, Qfs__Op *out)
     return true;
 }
 
+static void encode_condition(const struct store_condition *c, Qfs__Condition *out)
+{
+    qfs__condition__init(out);
+    out->kind = c->kind;
+    out->compare = c->compare;
+    out->ino = c->ino;
+    out->parent = c->parent;
+    out->name = data_of(c->name);
+    out->bytes = data_of(c->bytes);
+    out->number = c->number;
+}
+
 static bool encode_conditions(struct arena *a, const struct store_command *cmd, Qfs__Command *out)
 {
     Qfs__Condition *list = arena_alloc(a, (cmd->n_conditions + 1) * sizeof *list);
@@ -317,16 +329,7 @@ static bool encode_conditions(struct arena *a, const struct store_command *cmd, 
         return false;
     out->n_conditions = cmd->n_conditions;
     for (size_t i = 0; i < cmd->n_conditions; i++) {
-        const struct store_condition *c = &cmd->conditions[i];
-
-        qfs__condition__init(&list[i]);
-        list[i].kind = c->kind;
-        list[i].compare = c->compare;
-        list[i].ino = c->ino;
-        list[i].parent = c->parent;
-        list[i].name = data_of(c->name);
-        list[i].bytes = data_of(c->bytes);
-        list[i].number = c->number;
+        encode_condition(&cmd->conditions[i], &list[i]);
         out->conditions[i] = &list[i];
     }
     return true;
@@ -383,6 +386,22 @@ int store_command_number(struct buf *encoded, uint64_t session, uint64_t seq, ui
     if (!err)
         encoded->len += qfs__command__pack(&c, encoded->data + encoded->len);
     return err;
+}
+
+/* The elements of a repeated field need not stand together. */
+void store_command_amend(struct buf *encoded, int64_t time_ns, const struct store_condition *condition)
+{
+    Qfs__Command c = QFS__COMMAND__INIT;
+    Qfs__Condition added, *list[] = {&added};
+
+    c.time_ns = time_ns;
+    if (condition) {
+        encode_condition(condition, &added);
+        c.conditions = list;
+        c.n_conditions = 1;
+    }
+    invariant(qfs__command__get_packed_size(&c) <= encoded->cap - encoded->len);
+    encoded->len += qfs__command__pack(&c, encoded->data + encoded->len);
 }
 
 int store_command_encode(const struct store_command *cmd, struct buf *out)

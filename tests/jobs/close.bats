@@ -32,17 +32,6 @@ lose_majority() { member_pause 2 && becomes leader 0 said_by 1 leader; }
 regain_majority() { member_resume 2 && wait_all_follow; }
 is_stored() { wait_until 30 file_is 2 "$T" "$1"; }
 
-dirty_files() { sed -n 's/^quorumfs_dirty_files //p' "$M1/.quorum/metrics"; }
-
-# close_waits ACTOR: its close has sent the commit. Before that it waits too, for the look into /proc.
-close_waits() {
-    local before
-    before=$(dirty_files)
-    actor_begin "$1" close 3
-    becomes 'files with unsent writes' $((before - 1)) dirty_files
-    waits "${ACTOR_PID[$1]}"
-}
-
 # begin_close ACTOR: of a new content, when it is known that there is no leader.
 begin_close() {
     "$1" open 3 "$F" wt

@@ -117,3 +117,15 @@ actors_end() {
     ACTOR_PID=()
     return 0
 }
+
+dirty_files() { sed -n 's/^quorumfs_dirty_files //p' "$M1/.quorum/metrics"; }
+
+# close_waits ACTOR: its close of descriptor 3, on member 1, has sent the commit. Before that it waits
+# too, for the look into /proc.
+close_waits() {
+    local before
+    before=$(dirty_files)
+    actor_begin "$1" close 3
+    becomes 'files with unsent writes' $((before - 1)) dirty_files
+    waits "${ACTOR_PID[$1]}"
+}

@@ -23,6 +23,7 @@ struct commit_call {
     size_t size;           /* COMMIT_WRITE: what the reply says */
     commit_then_cb then;   /* may be NULL */
     void *data;            /* for `then` */
+    const struct conflict_check *waited; /* set by waiter.c, for the time of commit_start; or NULL */
 };
 
 /* Commits the edits of an open file. If it has none, but has sent some before, it waits for their

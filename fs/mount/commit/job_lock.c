@@ -1,8 +1,10 @@
 #include "fs/mount/commit/job_lock.h"
 
 #include "fs/mount/host/proc.h"
+#include "store/base/clock.h"
+#include "store/base/units.h"
 
-enum { LOCKS_SEARCHED_MAX = 1000 };
+enum { SEARCH_MS = 20, PAUSE_MS = 80 }; /* the loop searches for so long, and then pauses */
 
 struct lock_search {
     const struct handle *writer;
@@ -44,9 +46,17 @@ bool job_may_hold_lock_within(const struct handle *writer, int *budget)
     return err || search.is_found;
 }
 
-bool job_may_hold_lock(const struct handle *writer)
+bool job_find_lock(const struct handle *writer, bool *may_hold)
 {
-    int budget = LOCKS_SEARCHED_MAX;
+    struct inode_table *table = writer->fs->inodes;
+    const int64_t began_ns = clock_boottime_ns();
+    int budget = JOB_LOCKS_SEARCHED_MAX;
 
-    return job_may_hold_lock_within(writer, &budget);
+    if (began_ns - table->lock_search_ended_ns >= PAUSE_MS * MS)
+        table->lock_searches_began_ns = began_ns;
+    if (began_ns - table->lock_searches_began_ns >= SEARCH_MS * MS)
+        return false;
+    *may_hold = job_may_hold_lock_within(writer, &budget);
+    table->lock_search_ended_ns = clock_boottime_ns();
+    return true;
 }

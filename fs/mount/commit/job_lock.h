@@ -4,10 +4,12 @@
 
 #include "fs/mount/file/handle.h"
 
-/* Whether a process of the writer's session holds a lock. The answer is also yes if this member has
- * too many locks to search them, or the store cannot be read. FUSE loop only. */
-bool job_may_hold_lock(const struct handle *writer);
-/* The same for one of many writers. Each lock that is looked at is taken off `*budget`. */
+enum { JOB_LOCKS_SEARCHED_MAX = 100000 };
+
+/* Whether a process of the writer's session holds a lock. Each lock that is looked at is taken off
+ * `*budget`. The answer is also yes if that is used up, or the store cannot be read. FUSE loop. */
 bool job_may_hold_lock_within(const struct handle *writer, int *budget);
+/* The same with a budget of its own. False: the loop has searched enough for now, so ask later. */
+bool job_find_lock(const struct handle *writer, bool *may_hold);
 
 #endif

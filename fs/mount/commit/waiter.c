@@ -1,12 +1,11 @@
 #include "fs/mount/commit/waiter.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <utlist.h>
 
+#include "fs/mount/commit/conflict.h"
 #include "fs/mount/commit/order.h"
 #include "fs/mount/file/noted.h"
-#include "fs/mount/host/proc.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
@@ -17,6 +16,7 @@ struct commit_waiter {
     struct commit_waiter *prev_of_all, *next_of_all; /* in inode_table.waiters */
     struct handle *h;                                /* a reference */
     struct commit_call call;
+    struct conflict_check check;
     int64_t since_ns;
 
     /* The open file has no edits to send, and the call waits for those that were sent before. */
@@ -34,6 +34,8 @@ void waiter_add(struct handle *h, const struct commit_call *call)
         return;
     }
     *w = (struct commit_waiter){.h = h, .call = *call, .since_ns = clock_boottime_ns()};
+    conflict_begin(&w->check, h, call);
+    w->call.waited = &w->check;
     w->n_in_flight = draft_is_dirty(&h->draft) ? 0 : h->draft.in_flight;
     w->wants_result = w->n_in_flight > 0;
     handle_ref(h);
@@ -45,6 +47,7 @@ void waiter_add(struct handle *h, const struct commit_call *call)
 static void waiter_free(struct commit_waiter *w)
 {
     DL_DELETE2(w->h->fs->inodes->waiters, w, prev_of_all, next_of_all);
+    conflict_end(&w->check);
     handle_unref(w->h);
     free(w);
 }
@@ -86,19 +89,14 @@ bool waiter_is_overdue(struct fs *fs, int64_t since_ns)
            replica_writable(fs->replica) == QE_TIMEDOUT;
 }
 
-/* A process that is to end gets its answer, as in wait/pending.c. Its commit goes on waiting. */
-static void release_caller(struct fs *fs, struct commit_waiter *w, int64_t now_ns)
+static void look_at_caller(struct commit_waiter *w)
 {
-    const pid_t tid = fuse_req_ctx(w->call.req)->pid;
-    const bool has_signal = fuse_req_interrupted(w->call.req);
-    bool ends;
+    fuse_req_t req = w->call.req;
+    const int error =
+        commit_wait_release(&w->check.wait, fuse_req_ctx(req)->pid, fuse_req_interrupted(req));
 
-    if (now_ns - w->since_ns < fs->opt->timeout_ms * MS)
-        ends = has_signal && proc_is_dying(tid);
-    else
-        ends = proc_is_exiting(tid) || (has_signal && proc_is_asked_to_end(tid));
-    if (ends) {
-        fuse_reply_err(w->call.req, ETIMEDOUT);
+    if (error) {
+        fuse_reply_err(req, error);
         w->call.req = NULL;
     }
 }
@@ -131,11 +129,12 @@ int waiters_tick(struct fs *fs)
         return WAITER_TICK_MS;
     table->waiters_checked_ns = now_ns;
     for (struct commit_waiter *w = table->waiters; w; w = w->next_of_all) {
+        (void)commit_wait_is_conditional(&w->check.wait); /* it notes a doubt about the locks */
         if (!w->call.is_for_close && waiter_is_overdue(fs, w->since_ns)) {
             LL_DELETE(w->h->in->waiters, w);
             LL_PREPEND(overdue, w);
         } else if (w->call.req) {
-            release_caller(fs, w, now_ns);
+            look_at_caller(w);
         }
     }
     for (struct commit_waiter *next; overdue; overdue = next) {

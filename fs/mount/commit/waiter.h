@@ -2,8 +2,8 @@
  *   - a commit of a file whose first commit is on its way, since only its result says which inode
  *     has the name;
  *   - an fsync or close that finds the edits already sent by another thread;
- *   - a commit behind one that its writer has not asked for, since it must not take effect if that
- *     one fails;
+ *   - a commit behind one that its writer has not asked for, or that may meet a conflict, since it
+ *     must not take effect if that one fails;
  *   - a commit of a file in leases/NAME/keys, since the earlier one may create the file again.
  *
  * The earlier commit may be that of a close, which can take far longer than `timeout`. Only another

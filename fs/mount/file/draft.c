@@ -302,6 +302,7 @@ void draft_send(struct handle *h, const struct draft_commit *k, struct edits *ou
 {
     h->draft.in_flight++;
     h->draft.unasked += k->is_unasked;
+    h->draft.may_conflict += k->may_conflict;
     h->draft.whole_in_flight += k->is_whole;
     h->draft.rights.are_sent = true;
     take_edits(h, out);
@@ -327,6 +328,7 @@ void draft_settled(struct handle *h, struct draft_commit *k)
         LL_DELETE(d->sent, &k->sent);
     d->in_flight--;
     d->unasked -= k->is_unasked;
+    d->may_conflict -= k->may_conflict;
     d->whole_in_flight -= k->is_whole;
     if (d->rights.are_sent)
         d->rights = (struct rights){0};

@@ -29,7 +29,8 @@ struct sent_edits {
 /* What the draft has to know of one of its commits. */
 struct draft_commit {
     bool is_whole;
-    bool is_unasked; /* it holds up the next commit, as when its writer does not wait for it */
+    bool is_unasked;   /* it holds up the next commit, as when its writer does not wait for it */
+    bool may_conflict; /* the store may cancel it: commit/conflict.h */
     struct sent_edits sent;
 };
 
@@ -58,6 +59,7 @@ struct draft {
     /* Commits on their way. */
     size_t in_flight;
     size_t whole_in_flight, unasked; /* of these */
+    size_t may_conflict;             /* likewise */
     struct sent_edits *sent;         /* borrowed from those that keep their edits; oldest first */
     bool cuts;                       /* they, or the edits, may have a truncation */
     bool has_pages;                  /* they, or the edits, have pages of a shared mapping */

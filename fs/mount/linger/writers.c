@@ -15,12 +15,10 @@
 
 /* ---- The daemon that leaves ---- */
 
-enum { LOCKS_SEARCHED_MAX = 100000 }; /* for all writers together */
-
 struct saving {
     int fd;
-    off_t end; /* of the records so far */
-    int lock_budget;
+    off_t end;       /* of the records so far */
+    int lock_budget; /* for all writers together */
 };
 
 /* The kernel's pages may differ from what a record can describe. */
@@ -109,7 +107,7 @@ static void save_writers_of(struct saving *s, struct inode *in)
 void writers_save(struct fs *fs, int fd)
 {
     struct notebook *book = fs->notebook;
-    struct saving saving = {.fd = fd, .end = sizeof *book, .lock_budget = LOCKS_SEARCHED_MAX};
+    struct saving saving = {.fd = fd, .end = sizeof *book, .lock_budget = JOB_LOCKS_SEARCHED_MAX};
 
     late_abandon(fs);
     for (struct inode *in = fs->inodes->by_node; in; in = in->hh.next)

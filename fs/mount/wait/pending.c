@@ -9,9 +9,7 @@
  *   decides: at once, and every 100 ms from then on, since the fatal signal may be a later one.
  * - A read has to end. So pending_look also ends barriers whose time is up, should replica not do
  *   it.
- * - A close may wait far longer than `timeout`. No signal reaches a process that is exiting, and a
- *   handler cannot run during the call. So such callers are answered after `timeout`, while the
- *   command goes on. */
+ * - The caller of a commit is released by the rules of commit_wait.h, while the command goes on. */
 #include "fs/mount/wait/pending.h"
 
 #include <assert.h>
@@ -30,6 +28,7 @@
 #include "fs/mount/host/drops.h"
 #include "fs/mount/host/kernel.h"
 #include "fs/mount/host/proc.h"
+#include "fs/mount/wait/commit_wait.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
 #include "store/snapshot.h"
@@ -63,7 +62,6 @@ struct pending {
 
     /* FUSE loop only. */
     bool marked; /* the caller got a signal */
-    bool is_overdue; /* a close that has waited for longer than `timeout` */
     bool held;   /* by a failpoint: replica has not been asked yet */
     struct pending *prev, *next;
 };
@@ -135,6 +133,14 @@ bool pending_has_older(struct fs *fs, int64_t ns)
     pending_drain(fs);
     for (const struct pending *p = fs->pending->live; p; p = p->next)
         if (p->since_ns && p->since_ns <= ns)
+            return true;
+    return false;
+}
+
+bool pending_has_close(struct fs *fs)
+{
+    for (const struct pending *p = fs->pending->live; p; p = p->next)
+        if (p->call.may_wait_longer)
             return true;
     return false;
 }
@@ -309,18 +315,19 @@ static bool may_outlast_timeout(const struct pending *p)
 }
 
 /* Returns whether it needs another look. */
-static bool look_at_close(struct pending *p, int64_t now_ns)
+static bool look_at_commit(struct pending *p, int64_t now_ns)
 {
-    if (now_ns - p->since_ns < p->fs->opt->timeout_ms * INT64_C(1000000))
-        return true;
-    if (!p->call.may_wait_longer(p->fs, p->call.data))
+    const bool is_overdue = now_ns - p->since_ns >= p->fs->opt->timeout_ms * INT64_C(1000000);
+    const int error = pending_is_awaited(p) ? commit_wait_release(p->call.wait, p->tid, p->marked) : 0;
+
+    if (error)
+        pending_give_up(p, error);
+    if (p->fs->stage == FS_STOPPED)
+        return false;
+    (void)commit_wait_is_conditional(p->call.wait); /* a doubt about the locks may be over when it is sent */
+    if (may_outlast_timeout(p) && is_overdue && !p->call.may_wait_longer(p->fs, p->call.data))
         atomic_store(&p->is_hurried, true);
-    if (!p->is_overdue && pending_is_awaited(p) && proc_is_exiting(p->tid))
-        pending_give_up(p, ETIMEDOUT);
-    p->is_overdue = true;
-    if (p->marked && pending_is_awaited(p) && proc_is_asked_to_end(p->tid))
-        pending_give_up(p, ETIMEDOUT);
-    return !atomic_load(&p->is_hurried);
+    return may_outlast_timeout(p) || p->marked;
 }
 
 /* Answers callers that are being killed, and barriers whose time is up. As long as others have a
@@ -336,9 +343,9 @@ static void pending_look(struct pending_queue *q)
             p->held = false;
             replica_barrier(p->fs->replica, &p->request);
         }
-        if (p->held || (may_outlast_timeout(p) && look_at_close(p, now)))
+        if (p->held || (p->call.wait && look_at_commit(p, now)))
             again = true;
-        if (!p->call.req || atomic_load(&p->claimed) || (!p->marked && !p->deadline_ns))
+        if (p->call.wait || !pending_is_awaited(p) || (!p->marked && !p->deadline_ns))
             continue;
         if (p->deadline_ns && now >= p->deadline_ns)
             pending_give_up(p, ETIMEDOUT);
@@ -521,13 +528,20 @@ void pending_submit_patiently(struct fs *fs, struct store_command *cmd, enum pen
                           &(struct replica_share){.weight = weight_of(fs, cmd), .is_local = true, .is_patient = true, .is_abandoned = is_given_up});
 }
 
+static struct replica_amendment amendment_of(const struct replica_request *req)
+{
+    const struct pending *p = req->data;
+
+    return commit_wait_amendment(p->call.wait);
+}
+
 void pending_submit(struct fs *fs, struct store_command *cmd, const struct pending_call *call)
 {
     const struct fuse_ctx *ctx = call->req ? fuse_req_ctx(call->req) : NULL;
     struct pending *p = pending_wait_replica(fs, call);
     struct user_names names;
     struct store_command named;
-    struct replica_share share = {.is_local = true};
+    struct replica_share share = {.is_local = true, .amendment = call->wait ? amendment_of : NULL};
     char comm[16];
 
     if (!p)

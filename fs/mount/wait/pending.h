@@ -54,6 +54,7 @@ struct pending_call {
     fuse_ino_t changed[2];    /* nodes that change without the kernel's knowing: it drops what it keeps of them; 0: none */
 
     /* A commit. */
+    struct commit_wait *wait; /* commit_wait.h; borrowed until settle */
     uint64_t expected;        /* if the command changed another inode than this one, the kernel drops that too; 0: no matter */
     int undecided;            /* an error that is not replied by done: settle may try something else; 0: none */
     /* If not NULL, the command waits for `close-timeout`, also without a leader. This is asked repeatedly, on the
@@ -107,6 +108,7 @@ void pending_drain(struct fs *fs);     /* settles; looks at the callers that got
 void pending_woken(struct fs *fs);     /* the same, when pending_fd is readable */
 bool pending_none(struct fs *fs);      /* nothing waits */
 bool pending_has_older(struct fs *fs, int64_t ns); /* settles; a command or barrier from before that time is left */
+bool pending_has_close(struct fs *fs); /* a command waits for `close-timeout` */
 void pending_hurry(struct fs *fs);     /* the member stops: closes wait no longer than other commands */
 /* The member has stopped: settles all without a request. Callers to whom settle would have replied
  * are told the error, or ETIMEDOUT if their command took effect. */
