@@ -166,8 +166,8 @@ static int refusal(struct replica *r, const struct replica_request *req)
         return QE_DISKFULL;
     if (s->read_only)
         return QE_ROFS;
-    if (s->session == 0 && !(flags & SUBMIT_SESSION) && !r->id.is_reader)
-        return QE_TIMEDOUT; /* it cannot be numbered: there was no quorum yet */
+    if (s->session == 0 && !(flags & SUBMIT_SESSION) && !r->id.is_reader && !req->priv.command.share.close_timeout_ms)
+        return QE_TIMEDOUT; /* there was no quorum yet, for which only a close waits */
     if (!waits_for_leader(req) && atomic_load(&s->leaderless))
         return QE_TIMEDOUT;
     return s->waiting_bytes > MEMBER_WAITING_BYTES ? QE_NOMEM : 0;

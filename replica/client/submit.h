@@ -45,7 +45,7 @@ enum { /* bits of priv.command.flags */
     SUBMIT_SENT = 8,     /* it was proposed or sent once, so it may take effect whatever comes */
     SUBMIT_PATIENT = 16, /* no timeout */
     SUBMIT_GIVES_UP = 32, /* store_op_gives_up: passes while the disk is nearly full */
-    SUBMIT_EARLY = 64,   /* a reader's, from before it had a session: it is not sent until that is in its bytes */
+    SUBMIT_EARLY = 64,   /* a reader's or a close, from before the session: it is not sent until that is in its bytes */
     SUBMIT_REFUSED = 128, /* the leader has refused it, but an earlier try may be in a log: it is sent again */
 };
 

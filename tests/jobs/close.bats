@@ -133,7 +133,51 @@ begin_close() {
     is_stored new
 }
 
-@test "it holds up no restart, and sync reports the loss" {
+@test "a restart waits for it, and the mount serves meanwhile" {
+    begin_close A
+    kill -HUP "$(on 1 daemon_pid)"
+    wait_until 30 grep -q 'the restart waits for closes' "$M1.log"
+    kill -HUP "$(on 1 daemon_pid)"
+    within 30 cat "$M1/.quorum/status"
+    fails_with 'timed out' touch "$F.other"
+    actor_waits A
+    member_resume 2
+    actor_end A
+    on 1 daemon_gone 0
+    on 1 back
+    is_stored new
+}
+
+@test "the next daemon lets it wait for the session" {
+    A open 3 "$F" wt
+    A write 3 new
+    lose_majority
+    on 1 restart HUP
+    close_waits A
+    regain_majority
+    actor_end A
+    is_stored new
+}
+
+@test "the next daemon drops it with the lock of its job" {
+    A open 9 "$F.lock" wc
+    A flock 9 x
+    A open 3 "$F" wa
+    A write 3 new
+    member_pause 2
+    on 1 restart HUP
+    actor_begin A close 3
+    actor_answer A || true
+    [[ $SAID = ETIMEDOUT || $SAID = ESTALE ]] # the latter if the restart has outlasted the lock
+    regain_majority
+    wait_until 30 write_on 1 "$T.later" x
+    is_stored old
+}
+
+use_short_close_timeout() { on 1 restart HUP --close-timeout 8s && wait_until 30 write_on 1 "$T" old; }
+
+@test "it holds up a restart only for close-timeout, and sync reports the loss" {
+    use_short_close_timeout
     begin_close A
     on 1 away HUP
     actor_end A ETIMEDOUT
@@ -144,6 +188,7 @@ begin_close() {
 }
 
 @test "a restart keeps the writes of other jobs, although a close and an unlock find no majority" {
+    use_short_close_timeout
     actor_start B setsid
     actor_start C setsid
     B open 9 "$F.lock" wc
@@ -190,6 +235,14 @@ begin_close() {
 
 @test "it holds up no stop" {
     begin_close A
+    within 30 "$QUORUMFS" stop "$M1"
+    actor_end A ETIMEDOUT
+    on 1 daemon_gone
+}
+
+@test "it holds up no stop that comes during a restart" {
+    begin_close A
+    kill -HUP "$(on 1 daemon_pid)"
     within 30 "$QUORUMFS" stop "$M1"
     actor_end A ETIMEDOUT
     on 1 daemon_gone

@@ -1,5 +1,6 @@
 #include "fs/mount/commit/job_lock.h"
 
+#include "fs/mount/host/notebook.h"
 #include "fs/mount/host/proc.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
@@ -35,12 +36,19 @@ static bool search_lock(void *data, const struct store_lock *lock)
     return !search->is_found;
 }
 
+/* Without a majority, a new daemon has the locks of a session that it has not resumed yet. */
+static uint64_t session_of_locks(const struct fs *fs)
+{
+    const uint64_t session = replica_session(fs->replica);
+
+    return !session && fs->notebook ? fs->notebook->session.id : session;
+}
+
 bool job_may_hold_lock_within(const struct handle *writer, int *budget)
 {
     struct fs *fs = writer->fs;
     struct lock_search search = {.writer = writer, .budget = *budget};
-    const int err =
-        store_locks_of(fs->reader, replica_session(fs->replica), NULL, search_lock, &search);
+    const int err = store_locks_of(fs->reader, session_of_locks(fs), NULL, search_lock, &search);
 
     *budget = search.budget;
     return err || search.is_found;
