@@ -279,11 +279,11 @@ static void serve_poll(struct fs *fs, void *arg)
 static void poll_keeper(struct program *p)
 {
     struct notebook *book = notebooks[p->m->i];
-    struct note *n = &book->notes[p->fh];
+    const struct note *n = &book->notes[p->fh];
+    const bool is_in_doubt =
+        (n->bits & NOTE_LOCKED) && !replica_saved_session_holds(&book->session);
 
-    if ((n->bits & NOTE_LOCKED) && !replica_saved_session_holds(&book->session))
-        n->is_lost = true;
-    p->knows_loss = n->is_lost;
+    p->knows_loss = n->is_lost || is_in_doubt;
 }
 
 bool program_has_loss(struct program *p)
