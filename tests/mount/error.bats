@@ -68,6 +68,27 @@ leave_room() { # leave_room SIZE: the quota is that much above what is used; it 
     same size "$(stat -c %s f)" 700000
 }
 
+@test "at the quota an echo fails or is stored, whatever its size" {
+    needs_quorumfs
+    local size value name stored=0 refused=0
+    allow_log 'commit: uncommitted changes'
+    put old ''
+    leave_room 1000
+    for size in $(seq 500 25 1100); do
+        printf -v value "%${size}s" x
+        for name in new old; do
+            if x "echo '$value' >$name" 2>/dev/null; then
+                holds $name "$value\n"
+                stored=$((stored + 1))
+            else
+                refused=$((refused + 1))
+            fi
+            x 'rm -f new && : >old'
+        done
+    done
+    ((stored > 0 && refused > 0))
+}
+
 @test "a commit that fails is returned by close, counted, logged, and told once more by sync" {
     needs_quorumfs
     local before=$(setting_of "$MNT/.quorum/status" failed_commits)

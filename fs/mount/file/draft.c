@@ -70,10 +70,21 @@ bool draft_is_later(const struct draft *a, const struct draft *b)
 
 /* ---- Edits ---- */
 
+/* What a new file takes of the quota besides its content. */
+static int64_t entry_cost(const struct creation *c)
+{
+    size_t bytes = STORE_ENTRY_COST + c->name_len;
+
+    for (size_t i = 0; i < c->n_xattrs; i++)
+        bytes += c->xattrs[i].name.len + c->xattrs[i].value.len;
+    return (int64_t)bytes;
+}
+
 /* Whether a file of that size fits into the quota and the setting max-value. The commit would fail,
  * too; but many programs do not look at the result of close. */
 static int check_size(const struct handle *h, int64_t size)
 {
+    const int64_t entry = creation_is_local(h->in) ? entry_cost(h->in->creation) : 0;
     struct store_glance g;
 
     if (size <= h->size && size <= h->cursor.size)
@@ -81,7 +92,7 @@ static int check_size(const struct handle *h, int64_t size)
     replica_glance(h->fs->replica, &g);
     if (size > g.max_value)
         return QE_FBIG;
-    if (size > h->cursor.size && g.live_bytes + (size - h->cursor.size) > g.quota)
+    if (size > h->cursor.size && g.live_bytes + entry + (size - h->cursor.size) > g.quota)
         return QE_NOSPC;
     return 0;
 }
