@@ -16,11 +16,13 @@ enum { TERM = 7, MEMBER = 2, READER = 100 /* and all higher ids */ };
 /* ---- Fixture ------------------------------------------------------------------------------------------------------------- */
 
 static struct inboxes in;
+static Qfs__Forward timing; /* what `frame` says of its time */
 
 static int setup(void **state)
 {
     (void)state;
     inbox_reset(&in, TERM);
+    timing = (Qfs__Forward)QFS__FORWARD__INIT;
     return 0;
 }
 
@@ -49,7 +51,7 @@ static size_t encode(struct buf *out, uint32_t member, uint64_t seq, enum store_
 /* A frame of the commands seq, seq + 1, ... at position `first`. */
 static enum inbox_verdict frame(uint64_t term, uint64_t stream, uint64_t first, uint64_t seq, unsigned n)
 {
-    Qfs__Forward f = QFS__FORWARD__INIT;
+    Qfs__Forward f = timing;
     struct buf payload = {0};
     uint32_t len[16];
     enum inbox_verdict verdict;
@@ -318,12 +320,36 @@ static void small_commands_of_readers_have_a_limit_too(void **state)
     assert_int_equal(single(MEMBER, MEMBER, STORE_OP_COMMIT, 4 << 20, 0), INBOX_TAKEN);
 }
 
+static enum inbox_verdict frame_after(int64_t transit_ms, bool refuse_if_late, uint64_t stream, uint64_t first)
+{
+    in.wall_ms = 1000000;
+    timing.sent_ms = in.wall_ms - transit_ms;
+    timing.refuse_if_late = refuse_if_late;
+    return frame(TERM, stream, first, first + 1, 1);
+}
+
+static void a_delayed_commit_is_asked_for_again_whatever_the_clocks_say(void **state)
+{
+    (void)state;
+    for (int64_t skew_ms = -60000; skew_ms <= 60000; skew_ms += 60000) {
+        inbox_reset(&in, TERM);
+        assert_int_equal(frame_after(skew_ms, true, 1, 0), skew_ms > 0 ? INBOX_RESTART : INBOX_TAKEN);
+        assert_int_equal(frame_after(skew_ms, false, 2, 0), INBOX_TAKEN);
+        assert_int_equal(frame_after(skew_ms + INBOX_LATE_MS, true, 2, 1), INBOX_TAKEN);
+        assert_int_equal(frame_after(skew_ms + 2000, false, 2, 2), INBOX_TAKEN);
+        assert_int_equal(frame_after(skew_ms + 2000, true, 2, 3), INBOX_RESTART);
+        assert_int_equal(frame_after(skew_ms + 2000, true, 2, 4), INBOX_RESTART);
+        assert_int_equal(frame_after(skew_ms, true, 3, 0), INBOX_TAKEN);
+    }
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
         TEST(frames_that_continue_the_stream_are_taken),
         TEST(a_repeated_frame_is_taken_once),
+        TEST(a_delayed_commit_is_asked_for_again_whatever_the_clocks_say),
         TEST(a_frame_that_comes_too_early_ends_the_stream),
         TEST(a_new_stream_replaces_what_waits_of_the_old_one),
         TEST(a_new_stream_must_come_from_its_beginning),
