@@ -79,7 +79,8 @@ struct fs {
     bool has_left;    /* this daemon reads no more requests, and the mount stays for the next one */
     pid_t keeper;     /* the process that holds the mount during a restart; 0: there is none */
     bool initialized; /* the kernel has said hello: the tree is usable */
-    bool shared_mmap; /* device.c: the kernel can MAP_SHARED with direct io, and is still to be asked to */
+    bool owes_init;   /* device.c: the next reply is that to INIT */
+    bool shared_mmap; /* device.c: the kernel can MAP_SHARED with direct io, and is to be asked to */
     struct {                   /* host/features.h */
         bool splices_by_reads; /* it is so old that it sends sendfile(2) and splice(2) as plain reads; newer ones may too */
         unsigned lacks;        /* a bit for each enum lack that was told */
@@ -100,6 +101,7 @@ struct fs {
     struct move_wait *moves;         /* moves.c: who waits */
     struct until *untils;            /* until.c: the requests that wait */
     struct fence_wait *fences;       /* fence.c: the requests that wait */
+    struct offline *offline;         /* offline.c: the reads that wait for a majority */
     int64_t expire_ns;               /* grant.c: when it looks for old grants; 0: there are none */
     int64_t leaving_until_ns; /* gate.c: so long the kernel keeps no attributes of the root */
     struct store_attr root;          /* attr.c: as it was last read; its `ino` is 0 before that */

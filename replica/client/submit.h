@@ -80,6 +80,7 @@ struct submit {
     _Atomic bool displaced;      /* a reader whose session another process has ended: it cannot write any more */
     bool read_only;              /* a reader that may not write; set once */
     _Atomic bool leaderless;     /* no leader was heard of for two election timeouts; any thread */
+    _Atomic int64_t leader_heard_ns; /* while `leaderless`: when the last one was; any thread */
 };
 
 void submit_init(struct replica *r);

@@ -50,6 +50,32 @@ teardown() {
     wait_until 60 file_is "r$parent" "$T" new
 }
 
+# reads_until FILE MACHINE: prints each read that fails.
+reads_until() {
+    until [ -e "$1" ]; do
+        test -e "$QFS_ROOT/m$2/$T" || echo "a read on $2 has failed"
+        nap 0.05
+    done
+}
+
+@test "a cut of three seconds fails no read on the leader, a follower or a reader" {
+    local n end=$QFS_ROOT/$T.end
+    write_on 1 "$T" old
+    for n in "$(wait_leader)" 1 2 3 r4 r5 r6; do
+        wait_until 30 file_is "$n" "$T" old
+        reads_until "$end" "$n" >>"$QFS_ROOT/$T.failed" 3>&- &
+        unplug "${n#r}"
+        nap 3 # the cut that is tested
+        plug "${n#r}"
+        wait_until 30 caught_up "$n"
+        touch "$end"
+        wait $!
+        rm "$end"
+        wait_all_follow
+    done
+    same failures "$(<"$QFS_ROOT/$T.failed")" ''
+}
+
 @test "a reader that is cut off has lost its lock before another machine gets it" {
     allow_log 'commit of .* failed|lock'
     wait_until 60 write_on r4 "$T" v

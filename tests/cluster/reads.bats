@@ -257,8 +257,7 @@ at_once() {
     ln -s "$T" "$m/$T.l"
     for id in $(others "$f"); do member_kill "$id"; done
     wait_until 20 eval '[ "$(said_by '"$f"' leader)" = 0 ]'
-    wait_until 5 eval '! cat "$m/$T"' # until its read lease is over
-    # When nobody has been heard of for an election timeout: no waiting.
+    wait_until 5 eval '! cat "$m/$T"' # until the outage has lasted for session-ttl
     at_once fails_with 'timed out' cat "$m/$T"
     at_once fails_with 'timed out' stat "$m/$T"
     at_once fails_with 'timed out' stat "$m/$T.none"

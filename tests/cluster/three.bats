@@ -78,6 +78,7 @@ teardown() { leave_cluster_test; }
 # bats test_tags=slow
 @test "without a quorum requests fail in time, and what needs none works" {
     local l f began=$SECONDS
+    set_session_ttl 20s
     l=$(wait_leader)
     for f in $(others "$l"); do member_kill "$f"; done
     wait_until 20 eval '[ "$(said_by '"$l"' role)" != leader ]'
@@ -88,6 +89,7 @@ teardown() { leave_cluster_test; }
     ((SECONDS - began < 90 * QFS_TIME_SCALE)) || fail "took $((SECONDS - began)) s"
     members_start $(others "$l")
     wait_leader >/dev/null
+    wait_until 60 set_session_ttl 1h
     write_on "$l" "$T" y
     everywhere "$T" y
 }

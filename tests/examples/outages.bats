@@ -111,6 +111,8 @@ check_jobs() {
 }
 
 @test "the scripts go on after a loss of the majority, and on-change.sh runs its command again" {
+    on 1 restart HUP --timeout 10s # reads wait so long
+    wait_all_serve
     begin_watchers
     begin_barriers "$M1"
     begin_jobs "$M1"

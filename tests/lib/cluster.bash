@@ -156,6 +156,13 @@ new_leader() { wait_until 30 is_led_by_another "$1" && leader $(others "$1"); }
 # hand_over TO [THROUGH]: asks that member TO leads. That is refused with EBUSY while the leader has not heard from it lately, or not yet.
 hand_over() { wait_until 30 timeout 20 bash -c "echo $1 >'$QFS_ROOT/m${2:-$1}/.quorum/leader'"; }
 
+# set_session_ttl TIME: through member 1. Reads fail at once when an outage has lasted so long.
+set_session_ttl() {
+    local id
+    within 60 "$QUORUMFS" config set session-ttl "$1" --mount "$QFS_ROOT/m1" >/dev/null || return 1
+    for id in $(members); do within 60 cat "$QFS_ROOT/m$id/.quorum/revision" >/dev/null || return 1; done
+}
+
 # ---- Contents -------------------------------------------------------------------------------------------------------------------
 
 # file_is N NAME TEXT: member N has exactly that.

@@ -46,6 +46,7 @@ config/listen 444 file
 config/log-level 644 file
 config/max-txn-ops 444 file
 config/max-value 644 file
+config/offline-reads 444 file
 config/quota 644 file
 config/reads 444 file
 config/reads-behind 444 file

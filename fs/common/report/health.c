@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "fs/common/report/majority.h"
+#include "store/base/units.h"
 #include "store/keys.h"
 
 enum {
@@ -19,6 +21,7 @@ struct facts {
     struct replica_status status;
     struct store_glance glance;
     struct replica_fleet fleet;
+    bool is_stale;
 };
 
 int health_may_fail(struct replica *replica)
@@ -34,6 +37,18 @@ int health_may_fail(struct replica *replica)
     spare = majority_spare(all, n, status.member);
     free(all);
     return spare;
+}
+
+/* They become stale when the first of them would fail otherwise. */
+bool health_reads_are_stale(struct replica *replica, const struct fs_options *opt)
+{
+    const bool has_mount = opt->mountpoint && *opt->mountpoint;
+    struct store_glance glance;
+
+    if (opt->offline_reads != OPTS_OFFLINE_STALE || opt->reads_local || !has_mount)
+        return false;
+    replica_glance(replica, &glance);
+    return replica_offline_ns(replica) >= MIN(opt->timeout_ms * MS, glance.session_ttl_ns);
 }
 
 /* Appends a line for each trouble with the members. */
@@ -79,6 +94,8 @@ static int reader_health(const struct facts *f, struct buf *out)
         return QE_NOMEM;
     if (own->depth && f->status.leader && own->lag <= BEHIND_ENTRIES)
         return 0;
+    if (f->is_stale)
+        return 0;
     return buf_printf(out, "%s\n",
                       f->opt->reads_local
                           ? "reads may show an old state"
@@ -103,11 +120,14 @@ int health_text(struct replica *replica, const struct fs_options *opt, struct bu
     replica_fleet(replica, &f.fleet);
     replica_status(replica, &f.status);
     replica_glance(replica, &f.glance);
+    f.is_stale = health_reads_are_stale(replica, opt);
     err = replica_warnings(replica, out);
     if (!err)
         err = replica_token_warning(replica, out);
     if (!err && !f.status.leader)
         err = buf_printf(out, "no leader is known\n");
+    if (!err && f.is_stale)
+        err = buf_printf(out, "reads are stale: they show revision %" PRId64 "\n", f.glance.rev);
     if (!err)
         err = replica_is_reader(replica) ? reader_health(&f, out) : members_health(&f, out);
     if (err)

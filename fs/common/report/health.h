@@ -12,5 +12,7 @@
 int health_text(struct replica *replica, const struct fs_options *opt, struct buf *out);
 /* How many more voters may fail. -1: there is no majority, or this is a reader. */
 int health_may_fail(struct replica *replica);
+/* Whether the mount now answers reads from its last state, by `offline-reads = stale`. */
+bool health_reads_are_stale(struct replica *replica, const struct fs_options *opt);
 
 #endif

@@ -205,6 +205,24 @@ static int show_reads(const struct fs_options *o, struct buf *out)
     return buf_printf(out, "%s", o->reads_local ? "local" : o->reads_cached ? "cached" : o->reads_leased ? "leased" : "linearizable");
 }
 
+static const char *const offline_names[] = {[OPTS_OFFLINE_FAIL] = "fail", [OPTS_OFFLINE_WAIT] = "wait", [OPTS_OFFLINE_STALE] = "stale"};
+
+static int set_offline_reads(struct fs_options *o, const char *value)
+{
+    for (size_t i = 0; i < sizeof offline_names / sizeof *offline_names; i++) {
+        if (!strcasecmp(value, offline_names[i])) {
+            o->offline_reads = (enum opts_offline)i;
+            return 0;
+        }
+    }
+    return QE_INVAL;
+}
+
+static int show_offline_reads(const struct fs_options *o, struct buf *out)
+{
+    return buf_printf(out, "%s", offline_names[o->offline_reads]);
+}
+
 static int set_negated(bool *is_off, const char *value)
 {
     bool yes;
@@ -425,6 +443,7 @@ static const struct opts_row rows[] = {
      "how long a close that commits waits for the cluster", set_close_timeout, show_close_timeout},
     {"reads", "leased", "cached, leased, linearizable or local", "whether a read shows the newest state of the cluster", set_reads, show_reads},
     {"reads-behind", "1s", "a time from 0 to 10m, like 1s or 200ms", "how old the state may be that a read on a reader shows", set_behind, show_behind},
+    {"offline-reads", "fail", "fail, wait or stale", "what reads do while this machine reaches no majority", set_offline_reads, show_offline_reads},
     {"feeds", "", "a number from 0 to 256, or nothing for 64 on a member and 16 on a reader", "how many readers this machine relays changes to",
      set_feeds, show_feeds},
     {"forget-after", "", OPTS_FORGET_ALLOWED ", or nothing", "the members remove this reader when it has been offline for so long", set_forget, show_forget},

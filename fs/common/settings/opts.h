@@ -17,6 +17,8 @@
 
 enum opts_protect { OPTS_PROTECT_FSTAB /* if it is mounted by a line of /etc/fstab */, OPTS_PROTECT_YES, OPTS_PROTECT_NO };
 
+enum opts_offline { OPTS_OFFLINE_FAIL, OPTS_OFFLINE_WAIT, OPTS_OFFLINE_STALE };
+
 struct fs_options {
     /* The command line. All strings are owned by the options. */
     char *dir;         /* absolute */
@@ -58,6 +60,7 @@ struct fs_options {
     bool reads_local;   /* reads = local */
     bool reads_leased;  /* reads = leased, or cached */
     bool reads_cached;  /* reads = cached */
+    enum opts_offline offline_reads;
     bool no_inotify;    /* inotify = no */
     int behind_ms;      /* reads-behind */
     int linger_ms;

@@ -6,6 +6,7 @@
 #include "fs/mount/control/tree.h"
 #include "fs/etcd/server.h"
 #include "fs/mount/inotify/replay.h"
+#include "fs/common/report/health.h"
 #include "fs/common/report/series.h"
 #include "fs/mount/stream/feed.h"
 #include "fs/mount/wait/pending.h"
@@ -19,6 +20,7 @@ static void metrics_mount(struct fs *fs, const struct control_facts *f, struct b
     series_counter(out, "quorumfs_barriers_total", "Reads through this mount that asked the cluster for its newest state.",
         (int64_t)atomic_load(&fs->n_barriers));
     series_counter(out, "quorumfs_fresh_total", "Requests of reads that this member answered at once, by its read lease or within reads-behind.", (int64_t)atomic_load(&fs->n_fresh));
+    series_gauge(out, "quorumfs_reads_stale", "1 while reads show this machine's last state, by offline-reads = stale.", health_reads_are_stale(fs->replica, fs->opt));
     series_counter(out, "quorumfs_failed_commits_total", "Commits that failed.", (int64_t)f->failed_commits);
     series_counter(out, "quorumfs_dropped_writes_total", "Open files whose writes were dropped, as when the writer was killed.", (int64_t)f->dropped_writes);
     series_counter(out, "quorumfs_old_reads_total", "Open files that read the old content of a file that their script was writing.", (int64_t)f->old_reads);

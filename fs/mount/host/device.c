@@ -38,7 +38,10 @@ extern char **environ;
 /* The kernel allows them if it is asked to in the reply to INIT. A newer libfuse has a name for that
  * flag, and ops.c uses it. With an older one we read and write the descriptor ourselves
  * (fuse_session_custom_io), and set the flag in the reply if the kernel has offered it. A libfuse
- * that refuses custom io mounts without them. */
+ * that refuses custom io mounts without them.
+ *
+ * An older libfuse also drops FUSE_PARALLEL_DIROPS. Without that, a LOOKUP that waits for a majority
+ * holds up all others in its directory, even that of .quorum, and their callers cannot be killed. */
 
 #ifndef FUSE_CAP_DIRECT_IO_ALLOW_MMAP
 static ssize_t device_read(int fd, void *buf, size_t len, void *userdata)
@@ -48,7 +51,10 @@ static ssize_t device_read(int fd, void *buf, size_t len, void *userdata)
     const struct fuse_in_header *h = buf;
     const struct fuse_init_in *in = (const struct fuse_init_in *)(const void *)(h + 1);
 
-    if (!fs->initialized && n >= (ssize_t)(sizeof *h + sizeof *in) && h->opcode == FUSE_INIT && (in->flags & FUSE_INIT_EXT))
+    if (fs->initialized || n < (ssize_t)sizeof *h || h->opcode != FUSE_INIT)
+        return n;
+    fs->owes_init = true;
+    if (n >= (ssize_t)(sizeof *h + sizeof *in) && (in->flags & FUSE_INIT_EXT))
         fs->shared_mmap = !fs->opt->no_shared_mappings && (in->flags2 & (uint32_t)(FUSE_DIRECT_IO_ALLOW_MMAP >> 32));
     return n;
 }
@@ -62,12 +68,15 @@ static ssize_t device_writev(int fd, struct iovec *iov, int count, void *userdat
 
     if (h->unique == 0) /* no reply: other threads tell the kernel of changes, too */
         return writev(fd, iov, count);
-    if (!fs->shared_mmap || !fs->initialized || count != 2 || iov[1].iov_len != sizeof out)
+    if (!fs->owes_init || !fs->initialized || count != 2 || iov[1].iov_len != sizeof out)
         return writev(fd, iov, count);
-    fs->shared_mmap = false;
+    fs->owes_init = false;
     memcpy(&out, iov[1].iov_base, sizeof out);
-    out.flags |= FUSE_INIT_EXT;
-    out.flags2 |= (uint32_t)(FUSE_DIRECT_IO_ALLOW_MMAP >> 32);
+    out.flags |= FUSE_PARALLEL_DIROPS;
+    if (fs->shared_mmap) {
+        out.flags |= FUSE_INIT_EXT;
+        out.flags2 |= (uint32_t)(FUSE_DIRECT_IO_ALLOW_MMAP >> 32);
+    }
     patched[0] = iov[0];
     patched[1] = (struct iovec){&out, sizeof out};
     return writev(fd, patched, 2);

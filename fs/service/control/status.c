@@ -26,6 +26,8 @@ static const char *how_reads_go(const struct service *sv, const struct control_f
 {
     if (sv->opt->reads_local || !replica_barrier_needed(sv->replica))
         return "local";
+    if (health_reads_are_stale(sv->replica, sv->opt))
+        return "stale";
     if (!sv->opt->reads_leased || (f->is_reader && !sv->opt->behind_ms))
         return "asked";
     return f->is_reader ? "recent" : f->status.read_lease ? "leased" : "idle";

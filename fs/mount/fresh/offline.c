@@ -1,0 +1,287 @@
+/* Replica refuses a barrier at once while it knows no leader. So reads wait here. When there is a
+ * leader again, one barrier, the probe, serves all reads that came before it. */
+#include "fs/mount/fresh/offline.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
+#include <utlist.h>
+
+#include "fs/common/report/health.h"
+#include "fs/mount/file/holder.h"
+#include "fs/mount/host/proc.h"
+#include "fs/mount/wait/pending.h"
+#include "store/base/clock.h"
+#include "store/base/failpoint.h"
+#include "store/base/units.h"
+
+enum {
+    TICK_MS = 20,
+    AWAKE_TICK_MS = 1, /* while a caller does not sleep yet, so that its call cannot be seen */
+    IDLE_TICK_MS = 500,
+    SIGNAL_LOOK_MS = 100,
+    SIGNAL_LOOKS_MAX = 256, /* into /proc, in one tick */
+};
+
+struct offline {
+    struct offline_read *waiting; /* the oldest first */
+    int64_t tick_ns;              /* when they are looked at next */
+    uint64_t n_probes;
+    bool is_probing;
+    bool is_stale;          /* as the log has last said */
+    int64_t stale_until_ns; /* see offline_was_stale; 0: no answer was stale yet */
+    char own_name[16];
+};
+
+struct outage {
+    int64_t now_ns, session_ttl_ns;
+    bool is_long; /* it has lasted for session-ttl */
+    bool allows_stale;
+};
+
+static struct outage outage_now(struct fs *fs)
+{
+    struct store_glance glance;
+
+    replica_glance(fs->replica, &glance);
+    return (struct outage){
+        .now_ns = clock_boottime_ns(),
+        .session_ttl_ns = glance.session_ttl_ns,
+        .is_long = replica_offline_ns(fs->replica) >= glance.session_ttl_ns ||
+                   FAILPOINT("fs.barrier.fail"),
+        .allows_stale = health_reads_are_stale(fs->replica, fs->opt),
+    };
+}
+
+/* ---- Stale answers ---- */
+
+static void log_staleness(struct fs *fs, bool is_stale)
+{
+    struct store_glance glance;
+
+    if (is_stale == fs->offline->is_stale)
+        return;
+    fs->offline->is_stale = is_stale;
+    replica_glance(fs->replica, &glance);
+    if (is_stale)
+        log_warn("mount",
+                 "reads are stale: they show revision %" PRId64 " until a majority answers",
+                 glance.rev);
+    else
+        log_info("mount", "reads are fresh again");
+}
+
+/* A holder that has lost its lock may not know that yet. */
+static bool is_locked(struct fs *fs, fuse_ino_t node)
+{
+    const struct inode *in = inode_find(fs, node);
+
+    for (const struct handle *h = in ? handle_first(in) : NULL; h; h = handle_next(h))
+        if (h->lock_lost)
+            return true;
+    return in && holder_locks(in);
+}
+
+bool offline_was_stale(const struct fs *fs)
+{
+    const int64_t until_ns = fs->offline ? fs->offline->stale_until_ns : 0;
+
+    return until_ns && clock_boottime_ns() < until_ns;
+}
+
+/* ---- The verdict ---- */
+
+/* Our commands resolve their paths in the live tree, and only their name tells them from other
+ * programs. A call that changes the tree may hold the lock of a directory, which would stop the
+ * reads there. And a stale name could decide its result, as for `rm -f`. */
+static enum offline_caller identify_caller(const struct offline *offline,
+                                           const struct offline_read *read)
+{
+    const pid_t tid = fuse_req_ctx(read->req)->pid;
+    const struct proc_seen call = read->is_of_walk ? proc_see(tid) : (struct proc_seen){0};
+    char name[sizeof offline->own_name];
+
+    if (call.kind == PROC_CALL_AWAKE)
+        return OFFLINE_UNKNOWN;
+    if (proc_changes_tree(call))
+        return OFFLINE_WRITER_OR_COMMAND;
+    proc_comm(tid, name);
+    if (!strcmp(name, "quorumfs") || (tid > 0 && !strcmp(name, offline->own_name)))
+        return OFFLINE_WRITER_OR_COMMAND;
+    return proc_is_of_init(tid) ? OFFLINE_INIT : OFFLINE_PROGRAM;
+}
+
+/* The value of the setting that holds for this read. A machine could not even shut down while its
+ * process 1 waits. */
+static enum opts_offline mode_of(struct fs *fs, const struct offline_read *read)
+{
+    const enum opts_offline mode = fs->opt->offline_reads;
+
+    if (mode == OPTS_OFFLINE_WAIT && read->caller == OFFLINE_INIT)
+        return OPTS_OFFLINE_FAIL;
+    if (mode == OPTS_OFFLINE_STALE && (read->is_of_writer || is_locked(fs, read->node)))
+        return OPTS_OFFLINE_FAIL;
+    return mode;
+}
+
+static int64_t longest_wait_ns(const struct fs_options *opt, enum opts_offline mode,
+                               const struct outage *outage)
+{
+    if (mode == OPTS_OFFLINE_WAIT)
+        return MAX(opt->timeout_ms, opt->close_timeout_ms) * MS;
+    /* A machine learns of an outage late if its leader or its parent has to notice it first. */
+    if (mode == OPTS_OFFLINE_STALE)
+        return opt->timeout_ms * MS + outage->session_ttl_ns;
+    return outage->is_long ? 0 : opt->timeout_ms * MS;
+}
+
+static enum offline_verdict verdict_at_stop(const struct fs *fs)
+{
+    return fs->has_left ? OFFLINE_HAND_OVER : OFFLINE_FAIL;
+}
+
+static enum offline_verdict judge(struct fs *fs, struct offline_read *read,
+                                  const struct outage *outage)
+{
+    enum opts_offline mode;
+
+    if (read->caller == OFFLINE_UNKNOWN)
+        read->caller = identify_caller(fs->offline, read);
+    if (read->caller == OFFLINE_WRITER_OR_COMMAND)
+        return OFFLINE_FAIL;
+    mode = mode_of(fs, read);
+    if (mode == OPTS_OFFLINE_STALE && outage->allows_stale && read->caller != OFFLINE_UNKNOWN) {
+        log_staleness(fs, true);
+        fs->offline->stale_until_ns = outage->now_ns + outage->session_ttl_ns;
+        return OFFLINE_ANSWER;
+    }
+    if (outage->now_ns - read->since_ns >= longest_wait_ns(fs->opt, mode, outage))
+        return OFFLINE_FAIL;
+    return fs->stage == FS_SERVING ? OFFLINE_WAIT : verdict_at_stop(fs);
+}
+
+/* A handler cannot run during the call. So a caller that is asked to end waits only for `timeout`.
+ */
+static enum offline_verdict judge_signals(const struct fs *fs, struct offline_read *read,
+                                          int64_t now_ns, int *looks)
+{
+    const pid_t tid = fuse_req_ctx(read->req)->pid;
+    const bool is_overdue = now_ns - read->since_ns >= fs->opt->timeout_ms * MS;
+
+    if (*looks >= SIGNAL_LOOKS_MAX || now_ns < read->signal_look_ns ||
+        !fuse_req_interrupted(read->req))
+        return OFFLINE_WAIT;
+    (*looks)++;
+    read->signal_look_ns = now_ns + SIGNAL_LOOK_MS * MS;
+    if (proc_is_dying(tid))
+        return OFFLINE_KILLED;
+    /* The signals of a caller in another pid namespace cannot be seen, so each one counts. */
+    return is_overdue && (tid <= 0 || proc_is_asked_to_end(tid)) ? OFFLINE_FAIL : OFFLINE_WAIT;
+}
+
+/* ---- Waiting ---- */
+
+static void plan_tick(struct offline *offline, const struct offline_read *read, int64_t now_ns)
+{
+    const int wait_ms = read->caller == OFFLINE_UNKNOWN ? AWAKE_TICK_MS : TICK_MS;
+
+    offline->tick_ns = MIN(offline->tick_ns, now_ns + wait_ms * MS);
+}
+
+enum offline_verdict offline_decide(struct fs *fs, struct offline_read *read)
+{
+    struct offline *offline = fs->offline;
+    enum offline_verdict verdict;
+    struct outage outage;
+
+    assert(read->req && read->resume);
+    if (!offline)
+        return OFFLINE_FAIL; /* the mount is being closed */
+    outage = outage_now(fs);
+    verdict = judge(fs, read, &outage);
+    if (verdict == OFFLINE_WAIT) {
+        read->probe = offline->n_probes + 1;
+        DL_APPEND(offline->waiting, read);
+        plan_tick(offline, read, outage.now_ns);
+    }
+    return verdict;
+}
+
+static void end_wait(struct offline *offline, struct offline_read *read,
+                     enum offline_verdict verdict)
+{
+    DL_DELETE(offline->waiting, read);
+    read->resume(read, verdict);
+}
+
+static void probe_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino,
+                         void *data)
+{
+    struct offline *offline = fs->offline;
+
+    (void)req, (void)rev, (void)ino, (void)data;
+    if (!offline)
+        return;
+    offline->is_probing = false;
+    while (!err && offline->waiting && offline->waiting->probe <= offline->n_probes)
+        end_wait(offline, offline->waiting, OFFLINE_ANSWER);
+}
+
+static void look_at_reads(struct fs *fs)
+{
+    struct offline *offline = fs->offline;
+    const struct outage outage = outage_now(fs);
+    int looks = 0;
+
+    log_staleness(fs, outage.allows_stale);
+    offline->tick_ns = outage.now_ns + IDLE_TICK_MS * MS;
+    for (struct offline_read *read = offline->waiting, *next; read; read = next) {
+        enum offline_verdict verdict = judge(fs, read, &outage);
+
+        next = read->next;
+        if (verdict == OFFLINE_WAIT)
+            verdict = judge_signals(fs, read, outage.now_ns, &looks);
+        if (verdict == OFFLINE_WAIT)
+            plan_tick(offline, read, outage.now_ns);
+        else
+            end_wait(offline, read, verdict);
+    }
+    if (offline->waiting && !offline->is_probing && !replica_offline_ns(fs->replica)) {
+        offline->is_probing = true;
+        offline->n_probes++;
+        pending_barrier(fs, NULL, probe_settle, NULL);
+    }
+}
+
+int offline_tick(struct fs *fs)
+{
+    const struct offline *offline = fs->offline;
+    int64_t now_ns;
+
+    if (!offline->waiting && !offline->is_stale)
+        return -1;
+    now_ns = clock_boottime_ns();
+    if (now_ns >= offline->tick_ns)
+        look_at_reads(fs);
+    return (int)MAX((offline->tick_ns - now_ns) / MS, 1);
+}
+
+int offline_open(struct fs *fs)
+{
+    fs->offline = calloc(1, sizeof *fs->offline);
+    if (!fs->offline)
+        return QE_NOMEM;
+    proc_comm(getpid(), fs->offline->own_name);
+    return 0;
+}
+
+void offline_close(struct fs *fs)
+{
+    while (fs->offline && fs->offline->waiting)
+        end_wait(fs->offline, fs->offline->waiting, verdict_at_stop(fs));
+    free(fs->offline);
+    fs->offline = NULL;
+}

@@ -1,0 +1,42 @@
+/* What becomes of a read of the live tree whose barrier has timed out. README.md has the rules.
+ * FUSE loop only. */
+#ifndef QFS_FS_OFFLINE_H
+#define QFS_FS_OFFLINE_H
+
+#include "fs/mount/fs.h"
+
+enum offline_verdict {
+    OFFLINE_WAIT,
+    OFFLINE_ANSWER, /* from the store, which is fresh again or may be stale */
+    OFFLINE_FAIL,
+    OFFLINE_KILLED,    /* its caller is dying */
+    OFFLINE_HAND_OVER, /* the next daemon should serve it */
+};
+
+enum offline_caller { OFFLINE_UNKNOWN, OFFLINE_PROGRAM, OFFLINE_INIT, OFFLINE_WRITER_OR_COMMAND };
+
+struct offline_read {
+    fuse_req_t req;
+    int64_t since_ns;  /* when the request came */
+    fuse_ino_t node;   /* that it is about */
+    bool is_of_walk;   /* a call that changes the tree sends such requests too */
+    bool is_of_writer; /* it is about a file that is open for writing */
+    void (*resume)(struct offline_read *read, enum offline_verdict verdict); /* has to reply */
+
+    /* Private to offline.c; 0 at first. */
+    enum offline_caller caller;
+    uint64_t probe;         /* the number of the first probe that was sent after it came */
+    int64_t signal_look_ns; /* its caller's signals are not looked at before then */
+    struct offline_read *prev, *next;
+};
+
+/* After OFFLINE_WAIT, `read` has to stay until its `resume` is called with another verdict. */
+enum offline_verdict offline_decide(struct fs *fs, struct offline_read *read);
+/* Whether a call that is under way may have got a stale answer. */
+bool offline_was_stale(const struct fs *fs);
+
+int offline_open(struct fs *fs);
+int offline_tick(struct fs *fs);   /* returns in how many ms it wants to be called again, or -1 */
+void offline_close(struct fs *fs); /* ends all waits */
+
+#endif

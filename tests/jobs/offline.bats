@@ -1,0 +1,225 @@
+#!/usr/bin/env bats
+# What reads do without a majority, with each value of `offline-reads`, on member 1 and on a reader.
+# bats file_tags=slow
+# shellcheck disable=SC2016 # inner shells expand them
+load ../lib/harness
+load ../lib/cluster
+load ../lib/linger
+load ../lib/readers
+
+setup_file() {
+    export PATIENT=(--session-ttl 1h)
+    cluster_file 2
+    allow_readers
+    allow_log 'majority|2 voters|lock: |before it has caught up|timed out|session'
+    readers_add r
+}
+
+teardown_file() { readers_end && cluster_file_end; }
+
+setup() {
+    enter_cluster_test
+    S=$QFS_ROOT/$T
+    wait_until 60 mkdir -p "$S" "$M2/$T"
+    write_on 2 "$T/a.conf" old
+    ln -s a.conf "$M2/$T/link"
+}
+
+teardown() {
+    actors_end
+    leave_cluster_test
+}
+
+# use SESSION_TTL OPTION...: restarts both machines with these options.
+use() {
+    local n
+    "$QUORUMFS" config set session-ttl "$1" --mount "$M2"
+    for n in 1 r; do
+        on "$n" restart HUP "${@:2}"
+        wait_until 60 caught_up "$n"
+    done
+}
+
+is_offline() { says "$1" 'writes are refused'; }
+lose_majority() { member_pause 2 && wait_until 60 is_offline 1 && wait_until 60 is_offline r; }
+regain_majority() { member_resume 2 && wait_until 60 caught_up 1 && wait_until 60 caught_up r; }
+stale_metric() { sed -n 's/^quorumfs_reads_stale //p' "$QFS_ROOT/m$1/.quorum/metrics"; }
+become_stale() { lose_majority && becomes reads stale said_by 1 reads && becomes reads stale said_by r reads; }
+
+# Each of them succeeds only if it has seen the files. $1 is the mount, and $2 the directory.
+SCRIPTS=(
+    'set -- "$1/$2"/*.conf; [ "${1##*/}" = a.conf ]'
+    'set -- "$1"/t*; [ "${1##*/}" != "t*" ]'
+    'test -e "$1/$2/a.conf"'
+    'read -r value <"$1/$2/link"; [ "$value" = old ]'
+)
+
+scripts_begin() {
+    local n script
+    PIDS=()
+    for n in 1 r; do
+        for script in "${SCRIPTS[@]}"; do
+            dash -c "$script" - "$QFS_ROOT/m$n" "$T" 3>&- &
+            PIDS+=($!)
+        done
+    done
+}
+
+scripts_wait() { for pid in "${PIDS[@]}"; do waits "$pid"; done; }
+
+scripts_succeed() {
+    local i
+    for i in "${!PIDS[@]}"; do
+        wait_until 60 has_ended "${PIDS[i]}"
+        wait "${PIDS[i]}" || fail "script $i has missed the files: ${SCRIPTS[i % ${#SCRIPTS[@]}]}"
+    done
+}
+
+# The callers set `timeout` to ten minutes, or expect an answer instead of a wait.
+times_out() { fails_with 'timed out' within 30 "$@"; }
+
+only_reads_are_served() {
+    local m
+    for m in "$M1" "$QFS_ROOT/mr"; do
+        times_out cat "$m/.quorum/revision"
+        times_out mkdir "$m/.quorum/txn/$T"
+        times_out "$QUORUMFS" get "$m/$T/a.conf"
+        times_out "$QUORUMFS" put "$m/$T/a.conf" new
+        times_out bash -c 'echo new >"$0"' "$m/$T/a.conf"
+        times_out mkdir "$m/$T"
+        times_out unlink "$m/$T/missing"
+        times_out flock "$m/$T/a.conf" true
+    done
+}
+
+@test "by default, wildcards and test -e wait through a short outage, and all else fails at once" {
+    use 1h --timeout 10m
+    lose_majority
+    only_reads_are_served
+    scripts_begin
+    scripts_wait
+    regain_majority
+    scripts_succeed
+}
+
+@test "by default, a read fails after timeout" {
+    use 1h --timeout 1s --close-timeout 10m
+    lose_majority
+    for n in 1 r; do times_out cat "$QFS_ROOT/m$n/$T/a.conf"; done
+}
+
+@test "by default, a read fails at once when the outage has lasted for session-ttl" {
+    use 4s --timeout 10m
+    lose_majority
+    for n in 1 r 1 r; do times_out cat "$QFS_ROOT/m$n/$T/a.conf"; done
+    same metric "$(stale_metric 1)" 0
+}
+
+@test "wait: reads outlast timeout and session-ttl, and a signal ends them" {
+    use 4s --offline-reads wait --timeout 4s --close-timeout 10m
+    lose_majority
+    only_reads_are_served
+    scripts_begin
+    for name in A B; do # neither waits in the kernel behind the other
+        actor_start $name
+        actor_begin $name stat "$M1/$name"
+        waits "${ACTOR_PID[$name]}"
+    done
+    actor_signal B TERM
+    dash -c 'trap "exit 0" TERM; test -e "$0"; exit 1' "$M1/$T/a.conf" 3>&- &
+    waits $!
+    kill $!
+    wait_until 30 has_ended $! # its handler runs after `timeout`, which shows that this has passed
+    wait $!
+    scripts_wait
+    regain_majority
+    scripts_succeed
+    actor_end A ENOENT
+}
+
+@test "wait: reads outlast a clean restart" {
+    needs_linux 6.9 "resending of requests"
+    local options=(--offline-reads wait --timeout 1s --close-timeout 10m)
+    use 4s "${options[@]}"
+    lose_majority
+    scripts_begin
+    scripts_wait
+    for n in 1 r; do on "$n" restart HUP "${options[@]}"; done
+    regain_majority
+    scripts_succeed
+}
+
+@test "wait: a read fails after close-timeout, and at a stop" {
+    use 1h --offline-reads wait --timeout 1s --close-timeout 2s
+    on 1 restart HUP --offline-reads wait --timeout 1s --close-timeout 10m
+    lose_majority
+    times_out cat "$QFS_ROOT/mr/$T/a.conf"
+    actor_start A
+    actor_begin A stat "$M1/missing"
+    waits "${ACTOR_PID[A]}"
+    member_end 1
+    actor_end A ETIMEDOUT
+}
+
+@test "stale: no read fails, status, log and metric tell of it, and reads are fresh with a majority" {
+    use 1h --offline-reads stale --timeout 1s --reads-behind 0 --reads linearizable
+    member_pause 2
+    scripts_begin # their barriers time out before the outage is known
+    scripts_succeed
+    for n in 1 r; do
+        same "status and metric" "$(said_by "$n" reads) $(stale_metric "$n")" 'stale 1'
+        fails_with 'reads are stale' "$QUORUMFS" status "$QFS_ROOT/m$n"
+        grep -q 'reads are stale' "$QFS_ROOT/m$n.log"
+        fails_with 'No such file' cat "$QFS_ROOT/m$n/$T/missing"
+    done
+    regain_majority
+    for n in 1 r; do
+        write_on 2 "$T/a.conf" "new for $n"
+        holds "$QFS_ROOT/m$n/$T/a.conf" "new for $n\n"
+        same "status and metric" "$(said_by "$n" reads) $(stale_metric "$n")" 'asked 0'
+        wait_until 30 grep -q 'reads are fresh again' "$QFS_ROOT/m$n.log"
+    done
+}
+
+@test "stale: writes, conditions, transactions, locked files and etcd's linearizable reads fail" {
+    local url
+    url=http://127.0.0.1:$(free_port)
+    "$QUORUMFS" config set etcd-keys on --mount "$M2"
+    use 4s --offline-reads stale --timeout 10m
+    member_end 1 # its session has been kept alive for an hour
+    on 1 back --offline-reads stale --timeout 10m --etcd "$url"
+    write_on 1 "$T/locked" old
+    actor_start A setsid
+    A open 3 "$M1/$T/locked" r
+    A flock 3 x
+    become_stale
+    holds "$M1/$T/a.conf" 'old\n'
+    only_reads_are_served
+    times_out dd of="$M1/$T/a.conf" if=/dev/null conv=nocreat,notrunc
+    times_out dd of="$M1/$T/a.conf" if=/dev/null conv=excl
+    times_out cat "$M1/$T/locked"
+    A fails ESTALE read 3 10
+    times_out cat "$M1/$T/locked"
+    fails_with 'timed out' curl -s --fail-with-body "$url/v3/kv/range" -d '{"key": "YQ=="}'
+    regain_majority
+    everywhere "$T/a.conf" old
+}
+
+@test "stale: reads work after a crash and a start without a majority, and do not go back" {
+    local options=(--offline-reads stale --timeout 1s --reads-behind 0)
+    use 1h "${options[@]}"
+    write_on 2 "$T/b" last
+    for n in 1 r; do holds "$QFS_ROOT/m$n/$T/b" 'last\n'; done
+    member_pause 2
+    for n in 1 r; do on "$n" away KILL; done
+    for n in r 1; do
+        on "$n" back "${options[@]}"
+        holds "$QFS_ROOT/m$n/$T/b" 'last\n'
+    done
+    scripts_begin
+    scripts_succeed
+}
+
+@test "offline-reads takes no other value" {
+    fails_with 'fail, wait or stale' "$QUORUMFS" init "$S/d" --offline-reads local
+}
