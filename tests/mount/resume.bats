@@ -385,3 +385,35 @@ events_after() { within 30 head -"$2" "$Q/since/$1/$t/.events"; } # events_after
     A read 3 1000
     [[ $(said) == *"$t/later"* ]]
 }
+
+@test "a holder's file that was once copied by sendfile stays usable over a clean restart" {
+    busybox cat "$MNT/$LOCKED" >/dev/null
+    starts_holding A flock
+    A write 3 a
+    restart HUP
+    A write 3 b
+    A close 3
+    holds "$MNT/$LOCKED" 'abd\n'
+}
+
+@test "waiters keep their order over a restart" {
+    local kind n
+    needs_resend
+    for kind in flock open; do
+        starts_holding "A$kind" $kind
+        for n in 1 2 3 4 5 6; do
+            starts_waiting "W$kind$n" $kind
+            becomes waiters $n n_rows waits
+        done
+        rows waits | cut -f9 >"$S/order"
+        restart HUP
+        has_recovered
+        becomes waiters 6 n_rows waits
+        same "the order" "$(rows waits | cut -f9)" "$(cat "$S/order")"
+        closes "A$kind"
+        for n in 1 2 3 4 5 6; do
+            gets_lock "W$kind$n"
+            closes "W$kind$n"
+        done
+    done
+}
