@@ -127,12 +127,14 @@ const struct command rows_machine[] = {
      .flags = COMMAND_USES_MOUNT | COMMAND_MOUNT_WORD,
      .max_words = 1,
      .completes = "MOUNTPOINT",
-     .usage = "[--keep-mount] [MOUNTPOINT]",
+     .usage = "[--keep-mount|--end-holders TIME] [MOUNTPOINT]",
      .summary = "Stops the member and unmounts, also if the tree is in use.",
      .text = "It returns when the member has stopped. The member stays in the cluster.\n"
              "Without MOUNTPOINT: the mount of the working directory, or the only one.\n",
      .options = {{CLIENT_KEEP_MOUNT, 0, "keep-mount", NULL,
-                  "leaves the mount to the next quorumfs mount; needs the setting linger"}},
+                  "leaves the mount to the next quorumfs mount; needs the setting linger"},
+                 {CLIENT_GRACE, 0, "end-holders", "TIME",
+                  "first ends the holders of locks: SIGTERM, and after TIME SIGKILL"}},
      .notes = DIR_NOTE,
      .example = "quorumfs stop /mnt/q"},
 

@@ -17,9 +17,11 @@
 #include "fs/mount/host/below.h"
 #include "fs/mount/host/preflight.h"
 #include "fs/mount/mount.h"
+#include "fs/mount/unit.h"
 #include "replica/replica.h"
 #include "store/base/err.h"
 #include "store/base/log.h"
+#include "store/base/log_copy.h"
 
 /* ---- quorumfs mount ---- */
 
@@ -111,8 +113,10 @@ static int prepare_mount(struct fs_options *o, bool *made, struct buf *why)
         preflight_mountpoint(&o->mountpoint, o->dir, made, &o->dead_mount, why) ||
         preflight_apart(o->dir, o->mountpoint, why))
         return OPTS_EXIT_FAILED;
-    if (!*made && !o->dead_mount)
-        below_guard(o); /* also if the start fails */
+    if (!*made && !o->dead_mount) { /* also if the start fails */
+        below_guard(o);
+        unit_protect(o);
+    }
     if (look_at_dir(o, why) || api_server_check(o, why))
         return OPTS_EXIT_FAILED;
     /* A new cluster that needs TLS gets it. */
@@ -159,6 +163,9 @@ int start_mount(struct client *c)
         daemon_fail(&d, OPTS_EXIT_FAILED, why);
     if (!o->foreground && daemon_open_log(o->dir, why))
         daemon_fail(&d, OPTS_EXIT_FAILED, why);
+    if (!log_copy_open())
+        log_info("mount", "only this log will name the writes that a stop drops: %s",
+                 strerror(errno));
     status = mount_run(o, tell_ready, &d, why);
     if (status && why->len)
         daemon_fail(&d, status, why);

@@ -28,7 +28,7 @@ set(CPACK_PRE_BUILD_SCRIPTS ${CMAKE_CURRENT_LIST_DIR}/finish.cmake)
 # After the package has come, has changed or is gone.
 set(scripts ${PROJECT_BINARY_DIR}/package)
 foreach(script postinst postrm)
-    configure_file(${CMAKE_CURRENT_LIST_DIR}/reload.sh ${scripts}/${script} COPYONLY)
+    configure_file(${CMAKE_CURRENT_LIST_DIR}/maintainer.sh ${scripts}/${script} COPYONLY)
 endforeach()
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${scripts}/postinst ${scripts}/postrm)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)

@@ -4,12 +4,14 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <syslog.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "store/base/err.h"
 #include "store/base/journal.h"
+#include "store/base/log_copy.h"
 #include "store/base/text.h"
 
 enum { LINE_MAX_BYTES = 2048 }; /* longer lines are cut: a line is one write, so that lines never mix */
@@ -17,6 +19,8 @@ enum { LINE_MAX_BYTES = 2048 }; /* longer lines are cut: a line is one write, so
 static enum log_sink log_sink = LOG_SINK_STDERR;
 static _Atomic enum log_level log_max = LOG_LEVEL_INFO;
 static int log_fd = STDERR_FILENO;
+static int copy_fd = -1;
+static const char *_Atomic copy_area;
 
 static const char *const level_names[] = {"error", "warning", "info", "debug"};
 static const int level_syslog[] = {LOG_ERR, LOG_WARNING, LOG_INFO, LOG_DEBUG};
@@ -61,6 +65,22 @@ void log_close(void)
     log_fd = STDERR_FILENO;
 }
 
+bool log_copy_open(void)
+{
+    copy_fd = memfd_create(LOG_COPY_NAME, MFD_CLOEXEC);
+    return copy_fd >= 0;
+}
+
+void log_copy_begin(const char *area)
+{
+    copy_area = area;
+}
+
+static bool is_copied(enum log_level level, const char *area)
+{
+    return level <= LOG_LEVEL_WARN && copy_area && area && !strcmp(area, copy_area);
+}
+
 void log_line(enum log_level level, const char *area, const char *fmt, ...)
 {
     char line[LINE_MAX_BYTES];
@@ -68,7 +88,7 @@ void log_line(enum log_level level, const char *area, const char *fmt, ...)
     va_list ap;
     int k;
 
-    if (!log_is_on(level))
+    if (!log_is_on(level) && !is_copied(level, area))
         return;
     if (log_sink == LOG_SINK_FILE) {
         struct timespec t;
@@ -94,6 +114,10 @@ void log_line(enum log_level level, const char *area, const char *fmt, ...)
     if (k > 0)
         n += (size_t)k < sizeof line - n - 1 ? (size_t)k : sizeof line - n - 2;
     text_mask(line + begin, n - begin, TEXT_LINE); /* a name must not begin a line of its own */
+    if (is_copied(level, area))
+        dprintf(copy_fd, "%.*s\n", (int)(n - begin), line + begin);
+    if (!log_is_on(level))
+        return;
     if (log_sink == LOG_SINK_SYSLOG) {
         syslog(level_syslog[level], "%.*s", (int)n, line);
         return;

@@ -401,7 +401,7 @@ long_sessions() { echo 1h >"$M1/.quorum/config/session-ttl"; } # longer than any
     wait_until 10 B flock 3 x
 }
 
-@test "a member that ends gives its locks back" {
+@test "a member that ends keeps the lock of a living holder, and gives it back at its next start" {
     local f
     long_sessions
     f=$(follower)
@@ -412,6 +412,9 @@ long_sessions() { echo 1h >"$M1/.quorum/config/session-ttl"; } # longer than any
     begins B "$1" flockw 3 x
     kill -TERM "$(on "$f" daemon_pid)"
     on "$f" daemon_gone 0
+    cat "$QFS_ROOT/m$1/.quorum/revision"
+    grep -w waits "$QFS_ROOT/m$1/.quorum/holders"
+    members_start "$f"
     actor_end B
     allow_log 'lock: a lock on .* is lost'
 }

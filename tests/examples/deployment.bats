@@ -16,11 +16,12 @@ teardown() {
 @test "systemd accepts the units" {
     mkdir -p "$S/units"
     local unit
-    for unit in quorumfs quorumfs-serve quorumfs-follow quorumfs-join quorumfs-metrics quorumfs-wait config-reload; do
+    for unit in quorumfs quorumfs-serve quorumfs-follow quorumfs-join quorumfs-metrics quorumfs-wait quorumfs-protect config-reload; do
         cp "$QFS_EXAMPLES/systemd/$unit@.service" "$S/units/$unit@q.service"
     done
     cp "$QFS_EXAMPLES/systemd/config-reload@.path" "$S/units/config-reload@q.path"
     cp "$QFS_EXAMPLES/systemd/quorumfs-join@.timer" "$S/units/quorumfs-join@q.timer"
+    cp "$QFS_EXAMPLES/systemd/quorumfs-users@.target" "$S/units/quorumfs-users@q.target"
     # The programs that a unit starts need not be installed on this machine.
     sed -i "s|/usr/bin/quorumfs|$QUORUMFS|" "$S/units"/*.service
     ! systemd-analyze verify --man=no --recursive-errors=no "$S/units"/* 2>&1 | grep -F "$S/units" | grep -v 'Unit is bound to inactive\|not found' || false

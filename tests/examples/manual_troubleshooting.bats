@@ -65,7 +65,7 @@ find_old_release() {
 # bats test_tags=slow
 @test "a hard link and a write to a protected mount point are not permitted" {
     three_members
-    types 'host1# echo 10.0.0.7:80 >/mnt/q/web1' 'host2# systemctl stop quorumfs@q' \
+    types 'host1# echo 10.0.0.7:80 >/mnt/q/web1' 'host2# systemctl stop quorumfs@q && umount /mnt/q' \
         troubleshooting.md#operation-not-permitted
     same "the copy" "$(at 3 cat /mnt/q/web2)" 10.0.0.7:80
     at 3 test -e /mnt/q/web3

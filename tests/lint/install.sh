@@ -12,7 +12,7 @@ check() {
     DESTDIR=$2 cmake --install "$build" --prefix "$1" >"$tmp/log" || { cat "$tmp/log"; exit 1; }
     for f in bin/quorumfs share/man/man5/quorumfs.5 share/man/man7/quorumfs.7 share/man/man8/quorumfs.8 share/doc/quorumfs/README.md share/doc/quorumfs/LICENSE \
         share/doc/quorumfs/examples/quickstart.sh sbin/mount.fuse.quorumfs lib/systemd/system/quorumfs@.service \
-        share/man/man7/quorumfs-{etcd,concepts,rare,releases}.7 lib/systemd/system/quorumfs-join@.timer \
+        share/man/man7/quorumfs-{etcd,concepts,rare,releases}.7 lib/systemd/system/quorumfs-{join@.timer,users@.target} \
         share/bash-completion/completions/quorumfs share/man/man8/mount.fuse.quorumfs.8; do
         [ -e "$at/$f" ] || { echo "$f was not installed below $1"; exit 1; }
     done
@@ -29,6 +29,7 @@ check() {
     grep -qF "ExecStart=$program follow " "$at/${unit/@/-follow@}" || { echo "the unit of follow does not start $program"; exit 1; }
     grep -qF "ExecStart=$program init " "$at/${unit/@/-join@}" || { echo "the unit that joins does not start $program"; exit 1; }
     grep -qF "ExecStart=$program status " "$at/${unit/@/-wait@}" || { echo "the unit that waits does not start $program"; exit 1; }
+    grep -qF "ExecStart=$program protect " "$at/${unit/@/-protect@}" || { echo "the unit that protects does not start $program"; exit 1; }
     cmp "$at/$unit" "$at/share/doc/quorumfs/examples/systemd/quorumfs@.service"
 }
 

@@ -182,3 +182,22 @@ END
     ends_with 2 'for --ttl' quorumfs announce "$T/f" v --ttl 1ms -- touch ran
     absent ran
 }
+
+@test "lock fails if its command ends just when the lock is lost, also if it leaves a child" {
+    local child keeper
+    for child in true 'sleep 1000'; do
+        rm -f begun end
+        background lock "$name" -- sh -c "$child"' & exec "$@"' - "${waits_for_end[@]}"
+        wait_until 10 test -s begun
+        keeper=$(pgrep -P "$job")
+        kill -STOP "$keeper"
+        touch end
+        wait_until 10 eval "! process_runs $(cat begun)"
+        daemon_kill
+        kill -CONT "$keeper"
+        daemon_start
+        cd "$S"
+        job_ends_with 1
+        grep -q "the lock \"$name\" is lost" "$S/out"
+    done
+}

@@ -1,5 +1,5 @@
 #!/bin/bash
-# A Debian 12 with systemd, sshd, sudo, cron, CA certificates, Postfix and nginx.
+# A Debian 12 with systemd, sshd, sudo, cron, CA certificates, Postfix, nginx and needrestart.
 #
 #   container.sh archive      prints the path of its tar file. The first call needs the network.
 #   container.sh init ROOT    process 1 in new namespaces: boots the system that is unpacked in ROOT
@@ -10,7 +10,7 @@ set -euo pipefail
 make_system() { # make_system FOLDER
     chroot_make "$PWD/root" bookworm
     chroot_install "$PWD/root" systemd openssh-server sudo cron ca-certificates postfix procps \
-        netbase nginx inotify-tools fuse3 libarchive13
+        netbase nginx inotify-tools fuse3 libarchive13 needrestart
     tar -C root --numeric-owner --exclude './var/lib/apt/lists/*' --exclude './var/cache/apt/*' \
         -cf "$1/root.tar" .
 }

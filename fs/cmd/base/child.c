@@ -23,8 +23,6 @@
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
-#define KEEPER_NAME "qfs-keeper"
-
 enum { CANNOT_RUN = 126, NOT_FOUND = 127, BY_SIGNAL = 128, DESCENDANTS_MAX = 1 << 16 };
 
 static const int64_t LOOK_NS = 20000000; /* between two looks for orphans */
@@ -91,8 +89,8 @@ static void change_name(char *const argv[])
     for (int i = 0; argv[i] == argv[0] + size; i++)
         size += strlen(argv[i]) + 1;
     memset(argv[0], 0, size);
-    snprintf(argv[0], size, "%s", KEEPER_NAME);
-    (void)prctl(PR_SET_NAME, KEEPER_NAME);
+    snprintf(argv[0], size, "%s", CHILD_KEEPER_NAME);
+    (void)prctl(PR_SET_NAME, CHILD_KEEPER_NAME);
 }
 
 static void silence(int fd)
@@ -213,7 +211,7 @@ bool child_wait(struct child *child, int64_t ns)
     const int64_t until = clock_boottime_ns() + ns;
 
     while (reap(child)) {
-        if (!child->pid)
+        if (!child->pid && !child->withholds_status)
             tell_wrapper(child, child->status, false);
         ns = until - clock_boottime_ns();
         if (ns <= 0)
@@ -374,7 +372,7 @@ static int wrap(struct client *c, pid_t pid, int keeper, int signals)
     while (n < 0 && errno == ECONNRESET);
     if (n != sizeof outcome)
         return client_fail(c, "the process %s, which supervises the command \"%s\", was killed",
-                           KEEPER_NAME, c->run[0]);
+                           CHILD_KEEPER_NAME, c->run[0]);
     if (outcome.leaves)
         (void)waitpid(pid, NULL, 0);
     if (WIFEXITED(outcome.status))

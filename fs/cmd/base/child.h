@@ -14,6 +14,8 @@
 
 #include "fs/cmd/base/client.h"
 
+#define CHILD_KEEPER_NAME "qfs-keeper"
+
 /* What the keeper knows of COMMAND. */
 struct child {
     pid_t pid;    /* 0: it has ended */
@@ -21,6 +23,8 @@ struct child {
     bool guarded; /* it is killed when the wrapper is */
     int signals;  /* a signalfd */
     int wrapper;  /* a socket; -1: the wrapper has ended */
+    /* While this is set, child_wait does not let the wrapper end with the status of COMMAND. */
+    bool withholds_status;
     /* For each signal: when the keeper got it, and until when COMMAND is taken to have it. */
     int64_t seen_ns[NSIG], delivered_ns[NSIG];
 };

@@ -235,16 +235,23 @@ static int prepare(struct lock *l)
 
 /* ---- Holding it ---- */
 
-/* A thread, because poll(2) does not return while the member is stopped. */
+/* A thread, because poll(2) does not return while the member is stopped. It goes on after a loss,
+ * since a daemon that ends waits for a holder that polls. */
 static void *watch_lock(void *data)
 {
     struct lock *l = data;
     struct pollfd fds[] = {{l->fd, 0, 0}, {l->done, POLLIN, 0}};
 
-    while (!l->lost && !fds[1].revents) {
-        l->lost = poll(fds, 2, TICK_MS) > 0 && fds[0].revents;
+    while (!fds[1].revents) {
+        if (poll(fds, 2, TICK_MS) > 0 && fds[0].revents) {
+            l->lost = true;
+            (void)poll(&fds[1], 1, TICK_MS);
+        }
         l->answers++;
     }
+    /* A loss fails a close that waits, so it may be the very reason why the job has ended. */
+    if (poll(fds, 2, 0) > 0 && fds[0].revents)
+        l->lost = true;
     return NULL;
 }
 
@@ -255,8 +262,10 @@ static const char *hold(struct lock *l, struct child *child)
 {
     const int64_t tick_ns = TICK_MS * MS;
     unsigned answers = l->answers;
+    unsigned answers_since_end = 0;
     int64_t silent = 0;
 
+    child->withholds_status = true;
     while (!child_wait(child, tick_ns)) {
         silent = l->answers == answers ? silent + 1 : 0;
         answers = l->answers;
@@ -264,6 +273,10 @@ static const char *hold(struct lock *l, struct child *child)
             return "the member has ended, or was cut off from the others";
         if (silent * tick_ns >= l->session_ttl_ns / 2)
             return "the member does not answer";
+        /* COMMAND has left descendants. Its status counts when a whole poll has followed its end:
+         * the first answer may be older than that, and the second one may have been under way. */
+        if (!child->pid && !silent && ++answers_since_end == 3)
+            child->withholds_status = false;
     }
     return NULL;
 }
@@ -286,10 +299,13 @@ static int keep(struct child *child, void *data)
         (void)eventfd_write(l->done, 1);
         pthread_join(watcher, NULL);
     }
+    if (!lost && l->lost)
+        client_warn("the lock \"%s\" is lost, so the last writes of \"%s\" may have been dropped",
+                    l->name, l->c->run[0]);
     if (l->done >= 0)
         close(l->done);
     close(l->fd);
-    return lost ? OPTS_EXIT_FAILED : 0;
+    return lost || l->lost ? OPTS_EXIT_FAILED : 0;
 }
 
 /* ---- Arguments ---- */

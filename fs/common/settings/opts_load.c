@@ -23,6 +23,7 @@ enum {
 };
 #define ENV_PREFIX "QUORUMFS_"
 #define ENV_DEFAULT_CLOSE_TIMEOUT ENV_PREFIX "DEFAULT_CLOSE_TIMEOUT"
+#define ENV_UNIT ENV_PREFIX "UNIT" /* see fs/mount/unit.h */
 
 /* What is most likely wrong with a value, for the end of a sentence; or "". */
 static const char *hint_for(const char *name, const char *value)
@@ -354,6 +355,8 @@ static int load_env(struct fs_options *o, struct buf *why)
         if (!eq || strncmp(*e, ENV_PREFIX, sizeof ENV_PREFIX - 1) || is_of_tests(*e) || is_of_commands(*e))
             continue;
         if (!strncmp(*e, ENV_DEFAULT_CLOSE_TIMEOUT "=", strlen(ENV_DEFAULT_CLOSE_TIMEOUT "=")))
+            continue;
+        if (!strncmp(*e, ENV_UNIT "=", strlen(ENV_UNIT "=")))
             continue;
         name = env_setting(*e, (size_t)(eq - *e));
         if (!name) {

@@ -75,9 +75,10 @@ void lock_files_begin(struct fs *fs); /* before the first request: begins to mak
 void claim_look(struct fs *fs);      /* after each request: answers waiters that got a signal */
 void claim_break(struct fs *fs);     /* these two are as flock_break and flock_is_polled */
 bool claim_is_polled(const struct fs *fs);
+int64_t claim_polled_ns(const struct fs *fs); /* when a holder has last polled; or 0 */
 void claim_stop(struct fs *fs);      /* the member stops: answers all waiters */
 size_t claim_waiting(struct fs *fs); /* number of requests that wait for a lock */
-void claim_close(struct fs *fs);     /* gives back the locks that no next daemon gets; before locks_close */
+void claim_close(struct fs *fs, bool keeps_locks); /* before locks_close */
 
 /* ---- Transactions (txn.c) ---- */
 

@@ -33,6 +33,7 @@ struct claims { /* claim.c */
     size_t n_files;       /* open files */
     size_t n_waiting;     /* requests that wait for a lock */
     uint64_t last_owner;
+    int64_t polled_ns;    /* when a holder has last polled */
     bool interrupted;     /* the caller of a waiting request got a signal: for claim_look */
 };
 

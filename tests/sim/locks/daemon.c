@@ -119,7 +119,7 @@ static void stop_member(struct member *m, void *arg)
     const struct store_op op = {.kind = STORE_OP_SESSION_END, .ino = replica_session(r)};
 
     pending_drain(&d->fs);
-    claim_close(&d->fs);
+    claim_close(&d->fs, d->fs.has_left);
     d->fs.stage = FS_STOPPED;
     submit_refuse(r, QE_SHUTDOWN, false);
     if (!m->is_reader)

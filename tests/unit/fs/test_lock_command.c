@@ -108,6 +108,7 @@ static int lock_with(struct fake_member fake, const char *complaint)
     member = fake;
     waited_ns = ended_ns = 0;
     has_polled = false;
+    assert_int_equal(sem_init(&next_poll, 0, 0), 0);
     strcpy(control, "/tmp/qfs-lock-XXXXXX");
     assert_non_null(mkdtemp(control));
     locks = client_format(&c, "%s/locks", control);
@@ -115,6 +116,7 @@ static int lock_with(struct fake_member fake, const char *complaint)
     assert_int_equal(mkdir(locks, 0700), 0);
     assert_int_equal(close(open(lock, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)), 0);
     status = client_lock(&c);
+    sem_destroy(&next_poll);
     assert_false(unlink(lock) || rmdir(locks) || rmdir(control));
     assert_int_equal(why.len > 0, *complaint != 0);
     assert_int_equal(strncmp(buf_cstr(&why), complaint, strlen(complaint)), 0);
@@ -158,7 +160,7 @@ int main(void)
     };
 
     answer = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (answer < 0 || sem_init(&next_poll, 0, 0))
+    if (answer < 0)
         return 1;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

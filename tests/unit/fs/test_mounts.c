@@ -144,7 +144,7 @@ static int teardown(void **state)
     (void)state;
     for (size_t i = 0; i < 2; i++) {
         watch_close(all[i]);
-        claim_close(all[i]);
+        claim_close(all[i], false);
         txn_close(all[i]);
         leases_close(all[i]);
         control_end(all[i]);

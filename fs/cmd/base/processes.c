@@ -1,0 +1,149 @@
+#include "fs/cmd/base/processes.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+/* The fields of /proc/PID/stat, as proc(5) numbers them. */
+enum { STAT_STATE = 3, STAT_PARENT = 4, STAT_THREADS = 20, STAT_STARTED = 22 };
+
+/* The next name in a directory that is a number. At the end: -1, and the directory is closed. */
+static int next_number(DIR **dir, const char *path)
+{
+    if (!*dir)
+        *dir = opendir(path);
+    if (!*dir)
+        return -1;
+    for (const struct dirent *e; (e = readdir(*dir));)
+        if (isdigit((unsigned char)e->d_name[0]))
+            return (int)strtol(e->d_name, NULL, 10);
+    closedir(*dir);
+    *dir = NULL;
+    return -1;
+}
+
+/* The text loses its last newline. */
+static bool read_text(pid_t pid, const char *file, char *text, size_t size)
+{
+    char path[64];
+    ssize_t n;
+    int fd;
+
+    snprintf(path, sizeof path, "/proc/%d/%s", (int)pid, file);
+    fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    n = read(fd, text, size);
+    close(fd);
+    if (n > 0)
+        text[n - 1] = 0;
+    return n > 0;
+}
+
+bool process_read(pid_t pid, struct process *out)
+{
+    char text[1024], *name, *rest, *fields[STAT_STARTED + 1];
+
+    if (!read_text(pid, "stat", text, sizeof text))
+        return false;
+    name = strchr(text, '(');
+    rest = strrchr(text, ')');
+    if (!name || !rest)
+        return false;
+    snprintf(out->name, sizeof out->name, "%.*s", (int)(rest - name - 1), name + 1);
+    for (int i = STAT_STATE - 1; i <= STAT_STARTED; i++) {
+        fields[i] = strsep(&rest, " ");
+        if (!fields[i])
+            return false;
+    }
+    out->pid = pid;
+    out->parent = (pid_t)strtol(fields[STAT_PARENT], NULL, 10);
+    out->started = strtoull(fields[STAT_STARTED], NULL, 10);
+    return *fields[STAT_STATE] != 'Z' || strtol(fields[STAT_THREADS], NULL, 10) > 1;
+}
+
+bool processes_next_named(struct process_scan *scan, const char *name)
+{
+    for (pid_t pid; (pid = next_number(&scan->dir, "/proc")) >= 0;) {
+        char comm[64];
+
+        if (name && (!read_text(pid, "comm", comm, sizeof comm) || strcmp(comm, name) != 0))
+            continue;
+        if (process_read(pid, &scan->process))
+            return true;
+    }
+    return false;
+}
+
+bool processes_next(struct process_scan *scan)
+{
+    return processes_next_named(scan, NULL);
+}
+
+bool process_is_running(const struct process *p)
+{
+    struct process now;
+
+    return process_read(p->pid, &now) && now.started == p->started;
+}
+
+bool process_shares_mounts(pid_t pid)
+{
+    struct stat ours, theirs;
+    char path[64];
+
+    snprintf(path, sizeof path, "/proc/%d/ns/mnt", (int)pid);
+    return !stat(path, &theirs) && !stat("/proc/self/ns/mnt", &ours) &&
+           ours.st_ino == theirs.st_ino;
+}
+
+bool process_next_file(struct file_scan *scan)
+{
+    static const char deleted[] = " (deleted)";
+    const ssize_t suffix = sizeof deleted - 1;
+    char path[32];
+
+    snprintf(path, sizeof path, "/proc/%d/fd", (int)scan->pid);
+    while ((scan->fd = next_number(&scan->dir, path)) >= 0) {
+        ssize_t n;
+
+        snprintf(scan->link, sizeof scan->link, "%s/%d", path, scan->fd);
+        n = readlink(scan->link, scan->target, sizeof scan->target - 1);
+        if (n < 0)
+            continue;
+        scan->target[n] = 0;
+        if (n > suffix && !strcmp(scan->target + n - suffix, deleted))
+            scan->target[n - suffix] = 0;
+        return true;
+    }
+    return false;
+}
+
+int process_open_memfd(pid_t pid, const char *name, int flags)
+{
+    char target[NAME_MAX];
+    int fd = -1;
+
+    snprintf(target, sizeof target, "/memfd:%s", name);
+    for (struct file_scan file = {.pid = pid}; process_next_file(&file);)
+        if (fd < 0 && !strcmp(file.target, target))
+            fd = open(file.link, flags | O_CLOEXEC);
+    errno = ENOENT;
+    return fd;
+}
+
+int process_dup(pid_t pid, int fd)
+{
+    const int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+    const int copy = pidfd < 0 ? -1 : (int)syscall(SYS_pidfd_getfd, pidfd, fd, 0);
+
+    if (pidfd >= 0)
+        close(pidfd);
+    return copy;
+}

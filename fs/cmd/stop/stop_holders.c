@@ -1,0 +1,207 @@
+#include "fs/cmd/stop/stop_holders.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/cmd/base/child.h"
+#include "fs/cmd/base/processes.h"
+#include "fs/cmd/base/show.h"
+#include "store/base/clock.h"
+#include "store/base/units.h"
+
+enum { POLL_MS = 100, KILL_MS = 2000 };
+
+struct process_set {
+    struct process *list;
+    size_t n, cap;
+};
+
+struct ending {
+    const struct holder_search *search;
+    struct process_set holders, spared;
+    /* Copies of the holders' descriptors. Without them a lock would pass on when its last owner
+     * dies, although a descendant that has not inherited the descriptor is still at work. */
+    int *copies;
+    size_t n_copies, cap_copies;
+};
+
+/* ---- Sets of processes ---- */
+
+static bool set_has(const struct process_set *set, pid_t pid)
+{
+    for (size_t i = 0; i < set->n; i++)
+        if (set->list[i].pid == pid)
+            return true;
+    return false;
+}
+
+static void set_add(struct process_set *set, const struct process *p)
+{
+    client_memory(ARRAY_RESERVE(set->list, set->cap, set->n + 1) ? NULL : set);
+    set->list[set->n++] = *p;
+}
+
+static void set_remove_ended(struct process_set *set)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < set->n; i++)
+        if (process_is_running(&set->list[i]))
+            set->list[n++] = set->list[i];
+    set->n = n;
+}
+
+static void set_signal(const struct process_set *set, int number)
+{
+    for (size_t i = 0; i < set->n; i++)
+        if (process_is_running(&set->list[i]))
+            kill(set->list[i].pid, number);
+}
+
+/* ---- Finding the holders ---- */
+
+/* This asks no daemon. */
+static bool is_on_device(const struct file_scan *file, const char *device)
+{
+    struct statx st;
+    char text[32];
+
+    if (statx(AT_FDCWD, file->link, AT_STATX_DONT_SYNC, 0, &st))
+        return false;
+    snprintf(text, sizeof text, "%u:%u", st.stx_dev_major, st.stx_dev_minor);
+    return !strcmp(text, device);
+}
+
+/* The pid finds a holder whose file has been renamed or deleted. */
+static bool may_be_locked(const struct holder_search *search, const struct file_scan *file)
+{
+    if (*file->target != '/' || !is_on_device(file, search->device))
+        return false;
+    for (size_t i = 0; i < search->locks.n; i++) {
+        const struct listed_holder *lock = &search->locks.list[i];
+
+        if (!strcmp(basename(lock->path), basename(file->target)) ||
+            strtol(lock->pid, NULL, 10) == file->pid)
+            return true;
+    }
+    return false;
+}
+
+static bool has_locked_file(const struct holder_search *search, pid_t pid)
+{
+    bool found = false;
+
+    for (struct file_scan file = {.pid = pid}; process_next_file(&file);)
+        found = found || may_be_locked(search, &file);
+    return found;
+}
+
+/* A process that waits in the open of a named lock has no descriptor yet, and needs no signal. */
+static void find_holders(struct ending *e)
+{
+    for (struct process_scan scan = {0}; processes_next(&scan);) {
+        const struct process *p = &scan.process;
+
+        if (p->pid != 1 && !set_has(&e->spared, p->pid) && has_locked_file(e->search, p->pid))
+            set_add(&e->holders, p);
+    }
+}
+
+static void find_spared(struct ending *e)
+{
+    for (struct process_scan scan = {0}; processes_next(&scan);) {
+        const struct process *p = &scan.process;
+        const bool runs_job = e->search->daemon && !strcmp(p->name, CHILD_KEEPER_NAME) &&
+                              has_locked_file(e->search, p->pid);
+
+        if (runs_job || p->pid == getpid() || p->pid == e->search->daemon)
+            set_add(&e->spared, p);
+    }
+}
+
+/* A child can have a lower pid than its parent, so one pass is not enough. The limit is for a job
+ * that forks all the time. */
+static void add_descendants(struct ending *e, struct process_set *set)
+{
+    enum { PASSES_MAX = 8 };
+
+    for (size_t pass = 0, before = 0; pass < PASSES_MAX && set->n > before; pass++) {
+        before = set->n;
+        for (struct process_scan scan = {0}; processes_next(&scan);) {
+            const struct process *p = &scan.process;
+
+            if (set_has(set, p->parent) && !set_has(set, p->pid) && !set_has(&e->spared, p->pid))
+                set_add(set, p);
+        }
+    }
+}
+
+/* ---- Ending them ---- */
+
+static void keep_locks_of(struct ending *e, pid_t pid)
+{
+    for (struct file_scan file = {.pid = pid}; process_next_file(&file);) {
+        int copy;
+
+        if (!may_be_locked(e->search, &file))
+            continue;
+        client_memory(ARRAY_RESERVE(e->copies, e->cap_copies, e->n_copies + 1) ? NULL : e);
+        copy = process_dup(pid, file.fd);
+        if (copy >= 0)
+            e->copies[e->n_copies++] = copy;
+        else if (errno != ESRCH && errno != EBADF)
+            client_warn("the lock of process %d may pass on before its children have ended: %s",
+                        (int)pid, strerror(errno));
+    }
+}
+
+/* What a trap starts is waited for, but gets no SIGTERM. */
+static void await_holders(struct ending *e, int64_t ns, bool kills)
+{
+    const int64_t until_ns = clock_boottime_ns() + ns;
+
+    while (e->holders.n && clock_boottime_ns() < until_ns) {
+        if (kills)
+            set_signal(&e->holders, SIGKILL);
+        (void)poll(NULL, 0, POLL_MS);
+        set_remove_ended(&e->holders);
+        add_descendants(e, &e->holders);
+    }
+}
+
+bool stop_holders(const struct holder_search *search, int64_t grace_ns)
+{
+    struct ending e = {.search = search};
+
+    if (!search->locks.n)
+        return true;
+    find_spared(&e);
+    add_descendants(&e, &e.spared);
+    find_holders(&e);
+    for (size_t i = 0; i < e.holders.n; i++) {
+        show_name("ending ", e.holders.list[i].name, "");
+        printf(" (pid %d), which has a locked file open\n", (int)e.holders.list[i].pid);
+        if (search->daemon)
+            keep_locks_of(&e, e.holders.list[i].pid);
+    }
+    fflush(stdout);
+    add_descendants(&e, &e.holders);
+    set_signal(&e.holders, SIGTERM);
+    await_holders(&e, grace_ns, false);
+    await_holders(&e, KILL_MS * MS, true);
+    for (size_t i = 0; i < e.holders.n; i++)
+        client_warn("process %d has not ended", (int)e.holders.list[i].pid);
+    for (size_t i = 0; !e.holders.n && i < e.n_copies; i++) /* otherwise the locks have to expire */
+        close(e.copies[i]);
+    free(e.copies);
+    free(e.holders.list);
+    free(e.spared.list);
+    return !e.holders.n;
+}

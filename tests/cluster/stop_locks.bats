@@ -1,0 +1,121 @@
+#!/usr/bin/env bats
+# A stop gives no lock a second holder. services/patch_day.bats has real shutdowns.
+# shellcheck disable=SC2016,SC2153
+load ../lib/harness
+load ../lib/cluster
+load ../lib/linger
+load ../lib/resume
+setup_file() { cluster_file 3 && allow_coming_and_going && allow_restarts && hand_over 1; }
+teardown_file() { cluster_file_end; }
+setup() {
+    enter_cluster_test
+    S=$QFS_ROOT/s$BATS_TEST_NUMBER LOCKED=$T
+    mkdir "$S"
+    cd "$S" || return 1
+    write_on 1 "$LOCKED" old
+    becomes "locks of earlier cases" 0 n_rows holds "$M1"
+}
+teardown() {
+    touch "$S/end"
+    actors_end
+    on 2 daemon_alive || on 2 back
+    leave_cluster_test
+}
+
+# job TRAP COMMAND...: starts a job below COMMAND, and waits until it runs.
+job() {
+    "${@:2}" bash -c 'trap "$0" TERM; echo $$ >pid; until [ -e end ]; do sleep 0.1; done' "$1" 3>&- &
+    wait_until 30 test -s pid
+}
+
+# successor PATH: waits for that lock on member 1, and notes whether the job was still running.
+successor() {
+    flock "$M1/$1" sh -c 'grep -s "^State:.[RSD]" /proc/$(cat pid)/status; echo next' >>said 3>&- &
+    becomes waiters 1 n_rows waits "$M1"
+}
+
+@test "a stop keeps the locks of living holders, signals nobody, and withdraws its waiters" {
+    each_kind A starts_holding "$M2"
+    write_on 1 "$T.other" old
+    LOCKED=$T.other each_kind B starts_holding "$M1"
+    LOCKED=$T.other each_kind C starts_waiting "$M2"
+    becomes waiters 4 n_rows waits "$M1"
+    member_end 2
+    same locks "$(n_rows holds "$M1")" 8
+    same waiters "$(n_rows waits "$M1")" 0
+    A_flock open 4 /dev/null r
+}
+
+@test "so does umount -f" {
+    starts_holding A flock "$M2"
+    fails_with busy umount -f "$M2"
+    on 2 daemon_gone 0
+    same locks "$(n_rows holds "$M1")" 1
+}
+
+# bats test_tags=slow
+@test "a job of quorumfs lock gets its whole grace before the lock passes on" {
+    local options
+    for options in '' '--end-holders 0'; do
+        rm -f pid said
+        job 'sleep 4; echo clean >>said; exit' "$QUORUMFS" lock "$M2/.quorum/locks/$T" --grace 50s --
+        successor ".quorum/locks/$T"
+        # shellcheck disable=SC2086 # none or two words
+        "$QUORUMFS" stop $options "$M2"
+        becomes jobs $'clean\nnext' cat said
+        on 2 daemon_gone 0
+        on 2 back
+    done
+}
+
+@test "--end-holders lets a child without the descriptor finish its writes, and spares others" {
+    write_on 1 "$T.other" old
+    actor_start A
+    A open 3 "$M2/$T.other" r
+    job "sleep 1; echo clean >$M2/$T.result; exit" flock -o "$M2/$T"
+    successor "$T"
+    "$QUORUMFS" stop --end-holders 60s "$M2"
+    on 2 daemon_gone 0
+    becomes jobs next cat said
+    holds "$M1/$T.result" 'clean\n'
+    A open 4 /dev/null r
+}
+
+@test "--end-holders kills a shell that ignores SIGTERM, and whose flock has long ended" {
+    job '' sh -c 'exec 9<"$0" && flock 9 && exec "$@"' "$M2/$T"
+    successor "$T"
+    "$QUORUMFS" stop --end-holders 200ms "$M2"
+    on 2 daemon_gone 0
+    becomes jobs next cat said
+}
+
+@test "--end-holders refuses a bad time and --keep-mount" {
+    fails_with 'for --end-holders' "$QUORUMFS" stop --end-holders soon "$M2"
+    fails_with 'exclude each other' "$QUORUMFS" stop --end-holders 1s --keep-mount "$M2"
+    on 2 daemon_alive
+}
+
+@test "stop names the writes that it drops" {
+    actor_start A
+    A open 3 "$M2/$T" wt
+    A write 3 new
+    "$QUORUMFS" stop "$M2" 2>said
+    on 2 daemon_gone 0
+    grep "uncommitted changes to \"/$T\" .* are lost" said
+}
+
+@test "stop ends a mount that waits for its daemon" {
+    "$QUORUMFS" stop --keep-mount "$M2"
+    on 2 daemon_gone 0
+    within 30 "$QUORUMFS" stop "$M2"
+    same mounts "$(grep -c " $M2 " /proc/self/mounts)" 0
+    holds "$M1/$T" 'old\n'
+}
+
+# bats test_tags=timed
+@test "the lock that a stop has kept expires" {
+    starts_holding A flock "$M2"
+    member_end 2
+    same locks "$(n_rows holds "$M1")" 1
+    within 30 flock "$M1/$T" true
+}
