@@ -23,6 +23,8 @@ enum {
 
 /* The cause of a directory that was made for a key. */
 #define STORE_CAUSE_KEY "for a key"
+#define STORE_KV_VALUE ".value"     /* in a directory: the key of the directory's own path */
+#define STORE_KV_ASIDE ".for-a-key" /* within one revision: the directory of a file that moves */
 
 /* Keys from `key` up to, but without, `end`. An empty `end`: `key` alone. "\0": no end. */
 struct store_range {
@@ -187,14 +189,16 @@ int store_kv_key_of(struct store_reader *r, uint64_t ino, struct buf *out); /* N
 /* Whether the user may list all directories above a file. 0 or QE_ACCES; always 0 below level 6. */
 int store_kv_may_name(struct store_reader *r, const struct store_user *user, uint64_t ino);
 
-struct store_kv_dir { /* an empty directory that was made for a key, and was not changed since */
+struct store_kv_dir { /* a directory that was made for a key, and was not changed since */
     uint64_t ino, parent;
     struct store_bytes name; /* borrowed during the callback */
-    int64_t mtime_ns;        /* since then it is empty */
+    int64_t mtime_ns;        /* of the last change of its entries */
+    bool is_empty;
+    bool replaces_file; /* a file has stepped aside for it */
 };
 typedef int (*store_kv_dir_cb)(void *data, const struct store_kv_dir *dir);
-/* Looks at some thousand inodes above *after, which becomes the last of them; 0 at the end. */
-int store_kv_empty_dirs(struct store_reader *r, uint64_t *after, store_kv_dir_cb cb, void *data);
+/* Looks at `n` inodes above *after, which becomes the last of them; 0 at the end. */
+int store_kv_dirs(struct store_reader *r, uint64_t *after, int n, store_kv_dir_cb cb, void *data);
 
 /* ---- Today's permissions (today.c), for keys and files alike. These need no store_read_begin.
  *

@@ -44,6 +44,7 @@ target_sources(qfs_fs PRIVATE
     keys/reads.c
     keys/roster.c
     keys/round.c
+    keys/aside.c
     keys/sweep.c
     keys/tail.c
     keys/watch.c

@@ -69,7 +69,8 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_NODE_DELETE] = {"DELETE FROM node WHERE ino = ?1 AND parent IS NULL", WRITE},
     /* The last column: it is a live directory without entries, whose newest row has the cause ?3. */
     [STMT_NODE_MADE_FOR_KEYS] = {"SELECT ino, parent, name, mtime, CASE WHEN ino & 3 = 1 AND parent IS NOT NULL THEN "
-                                 "NOT EXISTS (SELECT 1 FROM node c WHERE c.parent = n.ino) AND (SELECT cause FROM ver WHERE seq = n.seq) = ?3 END "
+                                 "(SELECT op FROM ver WHERE seq = n.seq AND cause = ?3) END, "
+                                 "CASE WHEN ino & 3 = 1 THEN NOT EXISTS (SELECT 1 FROM node c WHERE c.parent = n.ino) END "
                                  "FROM node n WHERE ino > ?1 ORDER BY ino LIMIT ?2", READ},
 
     [STMT_VER_INSERT] = {"INSERT INTO ver(" VER_COLUMNS ") VALUES(" VER_VALUES ", ?25, ?26, ?27, ?28, ?29)", WRITE},

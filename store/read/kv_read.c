@@ -4,8 +4,6 @@
 #include "store/state/keys/kv.h"
 #include "store/db/reader.h"
 
-enum { DIRS_PAGE = 8192 }; /* inodes that one look for empty directories covers */
-
 static struct conn *conn_of(struct store_reader *r)
 {
     assert(r->begun);
@@ -323,20 +321,22 @@ int store_kv_may_name(struct store_reader *r, const struct store_user *user, uin
     return err || sight == KV_SHOWN ? err : QE_ACCES;
 }
 
-int store_kv_empty_dirs(struct store_reader *r, uint64_t *after, store_kv_dir_cb cb, void *data)
+int store_kv_dirs(struct store_reader *r, uint64_t *after, int n, store_kv_dir_cb cb, void *data)
 {
     sqlite3_stmt *q = conn_stmt(conn_of(r), STMT_NODE_MADE_FOR_KEYS);
     bool found;
     int err = 0;
 
     bind_u(q, 1, *after);
-    bind_i(q, 2, DIRS_PAGE);
+    bind_i(q, 2, n);
     bind_t(q, 3, STORE_CAUSE_KEY);
     *after = 0;
     while (!err && !(err = conn_row(&r->conn, q, &found)) && found) {
         *after = col_u(q, 0);
         if (col_i(q, 4))
-            err = cb(data, &(struct store_kv_dir){*after, col_u(q, 1), col_b(q, 2), col_i(q, 3)});
+            err = cb(data, &(struct store_kv_dir){*after, col_u(q, 1), col_b(q, 2), col_i(q, 3),
+                                                  .is_empty = col_i(q, 5),
+                                                  .replaces_file = col_i(q, 4) == STORE_EV_RENAME});
     }
     conn_reset(q);
     return err;

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/etcd/keys/aside.h"
 #include "fs/etcd/keys/keys_parts.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
@@ -17,6 +18,7 @@
 
 enum {
     PERIOD_MS = 10 * 60 * 1000,
+    INODES_PAGE = 8192, /* that one read of the store covers */
     TICK_MS = 1000,
     HURRIED_MS = 100,
     QUOTA_PARTS = 16,     /* empty directories may take one such part of the quota, */
@@ -40,6 +42,7 @@ struct dir_sweep {
     struct task task;
     struct api_timer timer;
     struct api_job job;
+    struct aside_sweep aside;
     atomic_bool stopped;
     int64_t swept_ns;       /* when the last sweep began */
     int64_t lowest_surplus; /* of directories over files, since then */
@@ -91,6 +94,8 @@ static int note_dir(void *data, const struct store_kv_dir *dir)
     struct dir_sweep *s = data;
     struct doomed *d;
 
+    if (!dir->is_empty)
+        return 0;
     s->n_empty++;
     s->empty_bytes += STORE_ENTRY_COST + (int64_t)dir->name.len;
     if (s->n_doomed == 2 * (size_t)ROUND_MAX)
@@ -115,7 +120,7 @@ static void look(struct api_job *job, struct store_reader *reader)
     do {
         if (s->stopped || store_read_begin(reader, &s->rev))
             return;
-        err = store_kv_empty_dirs(reader, &after, note_dir, s);
+        err = store_kv_dirs(reader, &after, INODES_PAGE, note_dir, s);
         store_read_end(reader);
     } while (!err && after);
     keep_oldest(s, ROUND_MAX);
@@ -207,6 +212,7 @@ static void begin(struct api_timer *timer)
 {
     struct dir_sweep *s = API_OWNER(timer, struct dir_sweep, timer);
 
+    aside_tick(&s->aside);
     /* A reader that has never written gets no session for this. */
     if (!is_due(s) || !keys_are_on(s->task.server) || !replica_session(s->task.server->replica)) {
         rest(s);
@@ -224,6 +230,7 @@ int sweep_open(struct api_server *server)
     if (!s)
         return QE_NOMEM;
     s->task.server = server;
+    aside_init(&s->aside, server, &s->stopped);
     s->timer.fire = begin;
     s->swept_ns = api_loop_now(server->loop);
     s->stopped = server->read_only;

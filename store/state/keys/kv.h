@@ -9,8 +9,7 @@
 
 enum { KV_ROW_COST = 64 }; /* what a row counts in live_bytes or hist_total, besides its key */
 
-#define KV_BARE "@"       /* in the root: has the keys without a leading slash */
-#define KV_VALUE ".value" /* in a directory: the key of the directory's own path */
+#define KV_BARE "@" /* in the root: has the keys without a leading slash */
 #define KV_TEXT(text) ((struct store_bytes){text, sizeof(text) - 1})
 
 static inline struct store_bytes kv_bytes(const struct buf *b)

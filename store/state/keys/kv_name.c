@@ -177,7 +177,7 @@ static int guess_key(struct store_bytes path, struct buf *key)
 
 int kv_key_of_path(struct store_bytes path, struct buf *key)
 {
-    const struct store_bytes value = KV_TEXT("/" KV_VALUE);
+    const struct store_bytes value = KV_TEXT("/" STORE_KV_VALUE);
     struct buf back = {0};
     int err;
 

@@ -3,8 +3,6 @@
 
 #include "store/state/keys/kv.h"
 
-#define ASIDE ".for-a-key" /* within one revision: the directory into which a file steps aside */
-
 struct kv_scan kv_command_scan(struct kv_command *c, unsigned want)
 {
     const struct kv_guard guard = {
@@ -120,7 +118,7 @@ static int move(struct kv_command *c, uint64_t from, struct store_bytes name, ui
 static int step_aside(struct kv_command *c, const struct place *p, struct store_bytes name,
                       struct store_bytes key, uint64_t *ino)
 {
-    struct store_op mkdir = making(c, p, KV_TEXT(ASIDE), STORE_DIR);
+    struct store_op mkdir = making(c, p, KV_TEXT(STORE_KV_ASIDE), STORE_DIR);
     struct store_attr file;
     struct kv_row row;
     int err = attr_of(c, *ino, &file);
@@ -138,13 +136,13 @@ static int step_aside(struct kv_command *c, const struct place *p, struct store_
     *ino = mkdir.new_ino;
     err = make_dir(c, &mkdir);
     if (!err)
-        err = move(c, p->dir.ino, name, *ino, KV_TEXT(KV_VALUE));
+        err = move(c, p->dir.ino, name, *ino, KV_TEXT(STORE_KV_VALUE));
     if (!err)
         err = kv_get(&c->s->conn, key, &row);
     if (!err)
         err = row.seq ? kv_refresh(c->s, key, &row, last_seq(c)) : QE_CORRUPT;
     if (!err)
-        err = move(c, p->dir.ino, KV_TEXT(ASIDE), p->dir.ino, name);
+        err = move(c, p->dir.ino, KV_TEXT(STORE_KV_ASIDE), p->dir.ino, name);
     return err == QE_EXIST ? QE_LOOP : err;
 }
 
@@ -202,7 +200,7 @@ static int find_place(struct kv_command *c, struct store_bytes path, struct stor
         err = look_up(c, p.dir.ino, name, &ino);
     if (!err && ino && store_ino_kind(ino) == STORE_DIR) {
         err = enter(c, &p, name, ino);
-        name = KV_TEXT(KV_VALUE);
+        name = KV_TEXT(STORE_KV_VALUE);
         if (!err)
             err = look_up(c, p.dir.ino, name, &ino);
     }
