@@ -42,6 +42,24 @@ widest() { sed 's/\x1b\[[0-9]*m//g' | tr -d '\r' | wc -L; }
     holds f '1\n'
 }
 
+@test "a time that may mean months deletes no history, and draws a warning elsewhere" {
+    local before both='write 6m for minutes, or 180d for months'
+    before=$(quorumfs config "$MNT" retain)
+    for value in time:6M 'bytes:5M, time: 6 M' time:6M,bytes:1G; do
+        ends_with 2 "$both" quorumfs config "$MNT" set retain "$value"
+    done
+    allow_log 'is ambiguous'
+    fails_with 'Invalid argument' tee "$MNT/.quorum/config/retain" <<<time:6M
+    ends_with 2 "$both" quorumfs compact '6M ago' --mount "$MNT"
+    same retain "$(quorumfs config "$MNT" retain)" "$before"
+    ends_with 0 'retain is now time:3001s' quorumfs config "$MNT" set retain time:3001
+    ends_with 0 'bytes:500M' quorumfs config "$MNT" set retain time:90MIN,bytes:500M
+    same output "$(quorumfs config "$MNT" set retain "$before")" ''
+    ends_with 0 "$both; it counts as minutes" quorumfs wait "$T" --timeout 6M
+    quorumfs log "$T" --since '6M ago' 2>&1 | grep "$both"
+    quorumfs init "$S/data" --retain time:6M 2>&1 | grep "$both"
+}
+
 @test "config gets and sets, also as JSON, and corrects the name of a setting" {
     allow_log 'quota = 9G is large'
     ends_with 0 'quota = 9G is large' quorumfs config "$MNT" set quota 9G

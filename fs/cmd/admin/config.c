@@ -8,6 +8,7 @@
 
 #include "fs/cmd/base/show.h"
 #include "fs/cmd/endpoint/open.h"
+#include "fs/common/settings/value.h"
 
 /* `text` is what was to be written, or NULL. */
 static int fail(struct client *c, const char *what, const char *text, int error)
@@ -68,6 +69,18 @@ static bool is_among(const char *const *names, const char *name)
     return *names != NULL;
 }
 
+/* A number without a unit, or with an unusual one, may not mean what the user thinks. */
+static void say_understood(const char *name, const char *value)
+{
+    struct buf canonical = {0};
+
+    if (value_setting_has_time(name))
+        client_warn_of_months(value);
+    if (opts_is_cluster(name) && !value_setting(name, value, &canonical, NULL))
+        client_warn("%s is now %s", name, buf_cstr(&canonical));
+    buf_fini(&canonical);
+}
+
 static int change_setting(struct client *c, const char *name, const char *value)
 {
     int status;
@@ -77,9 +90,13 @@ static int change_setting(struct client *c, const char *name, const char *value)
                             "%s is a setting of the member: change it in quorumfs.conf in the data "
                             "directory, and restart the member",
                             name);
+    if (!strcmp(name, "retain") && value_may_mean_months(value, c->why)) /* older members take it */
+        return OPTS_EXIT_USAGE;
     status = write_file(c, client_format(c, "config/%s", name), name, value);
     if (!status && opts_quota_is_large(name, value))
         client_warn(OPTS_QUOTA_WARNING, value);
+    else if (!status)
+        say_understood(name, value);
     return status;
 }
 

@@ -140,12 +140,23 @@ int client_number(struct client *c, enum client_option option, int64_t max, int6
     return 0;
 }
 
+void client_warn_of_months(const char *time)
+{
+    struct buf why = {0};
+
+    if (time && value_may_mean_months(time, &why))
+        client_warn(VALUE_MONTHS_WARNING, buf_cstr(&why));
+    buf_fini(&why);
+}
+
 int client_time(struct client *c, enum client_option option, int64_t *out_ns)
 {
     const char *text = c->option[option];
 
-    if (!text || (value_time(text, out_ns) && *out_ns < INT64_MAX / 2))
+    if (!text || (value_time(text, out_ns) && *out_ns < INT64_MAX / 2)) {
+        client_warn_of_months(text);
         return 0;
+    }
     return client_usage(c, "bad value \"%s\" for --%s: allowed is a time, like 30s or 5m", text,
                         c->option_name[option]);
 }

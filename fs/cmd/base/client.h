@@ -216,4 +216,7 @@ int client_token(struct client *c);
 int client_wait(struct client *c);
 int client_watch(struct client *c);
 
+/* Warns if a time, which may be NULL, has the unit M. client_time does so itself. */
+void client_warn_of_months(const char *time);
+
 #endif

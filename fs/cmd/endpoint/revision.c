@@ -250,6 +250,7 @@ int revision_find(struct client *c, const char *text, bool from_begin, int64_t *
                             "bad revision \"%s\": allowed are a number, head-N, "
                             "a time like \"2026-11-22 10:00\", and \"10m ago\"",
                             text);
+    client_warn_of_months(text);
     if (is_exact_time(text, &ns) && (status = search_log(c, ns, &logged)))
         return status;
     error = logged ? 0 : find_name(c, name, out);

@@ -52,6 +52,7 @@ static int take_delay(struct client *c, struct follow_options *out)
         !value_time(dots + 2, &last_ns) || first_ns > last_ns || last_ns >= INT64_MAX / 2)
         return client_usage(
             c, "bad value \"%s\" for --delay: allowed is a time, or a span like 1m..10m", text);
+    client_warn_of_months(text);
     (void)uname(&machine);
     id = path_read_text(c, "/etc", "machine-id");
     dir = path_absolute(c, c->words[1]);

@@ -41,6 +41,15 @@ static int refuse(struct buf *why, const char *where, const char *name, const ch
     return QE_INVAL;
 }
 
+static void warn_of_months(const char *name, const char *value, const char *where)
+{
+    struct buf why = {0};
+
+    if (value_may_mean_months(value, &why))
+        log_warn("settings", "%s (%s): " VALUE_MONTHS_WARNING, name, where, buf_cstr(&why));
+    buf_fini(&why);
+}
+
 static int apply_member(struct fs_options *o, const struct opts_row *row, const char *value, const char *where, struct buf *why)
 {
     struct buf clean = {0};
@@ -49,6 +58,8 @@ static int apply_member(struct fs_options *o, const struct opts_row *row, const 
     if (!err)
         err = row->set(o, buf_cstr(&clean));
     buf_fini(&clean);
+    if (!err && !strncmp(row->allowed, "a time", strlen("a time")))
+        warn_of_months(row->name, value, where);
     if (err == QE_INVAL)
         refuse(why, where, row->name, value, row->allowed);
     else if (err)
@@ -72,6 +83,8 @@ static int apply_cluster(struct fs_options *o, const char *name, const char *val
         buf_printf(why, "%s (%s)", buf_cstr(&reason), where);
         goto out;
     }
+    if (value_setting_has_time(name))
+        warn_of_months(name, value, where);
     pair = (struct opts_pair){strdup(name), strdup(buf_cstr(&canonical)), strdup(where)};
     grown = realloc(o->cluster, (o->n_cluster + 1) * sizeof *grown);
     if (grown)

@@ -2,6 +2,7 @@
  * store. */
 #include "fs/common/settings/value.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -113,6 +114,31 @@ bool value_time(const char *text, int64_t *ns)
     return take_trimmed(text, times, ns);
 }
 
+bool value_may_mean_months(const char *text, struct buf *why)
+{
+    bool is_size = false;
+
+    for (const char *p = text; *p; p++) {
+        const char *unit = p;
+        int len;
+
+        if (*p == ',' || !strncmp(p, "bytes", strlen("bytes")))
+            is_size = *p != ',';
+        if (is_size || !is_digit(*p))
+            continue;
+        while (is_digit(*unit) || (*unit == '.' && is_digit(unit[1])))
+            unit++;
+        len = (int)(unit - p);
+        unit += strspn(unit, " \t");
+        if (*unit == 'M' && !isalpha((unsigned char)unit[1])) {
+            buf_printf(why, "\"%.*sM\" is ambiguous: write %.*sm for minutes, or %.10gd for months", len, p, len, p, 30 * strtod(p, NULL));
+            return true;
+        }
+        p += len - 1;
+    }
+    return false;
+}
+
 bool value_yes(const char *text, bool *yes)
 {
     static const char *const words[2][4] = {{"no", "false", "off", "0"}, {"yes", "true", "on", "1"}};
@@ -136,6 +162,11 @@ bool value_yes(const char *text, bool *yes)
 static bool is_time(const char *name)
 {
     return !strcmp(name, "session-ttl") || !strcmp(name, "heartbeat") || !strcmp(name, "election-timeout");
+}
+
+bool value_setting_has_time(const char *name)
+{
+    return is_time(name) || !strcmp(name, "retain");
 }
 
 /* These functions append a value in a spelling of the store. QE_INVAL: they do not understand

@@ -21,8 +21,15 @@ int value_trim(const char *text, struct buf *out);
 bool value_size(const char *text, int64_t *bytes);
 /* Nanoseconds: a plain number counts seconds; ms, s, m, h, d. */
 bool value_time(const char *text, int64_t *ns);
+/* systemd reads the unit M as months, and we read minutes. If a time in the text has that unit, this
+ * appends a sentence with both spellings to `why`. Of the limits of `retain`, only `time` counts. */
+bool value_may_mean_months(const char *text, struct buf *why);
+#define VALUE_MONTHS_WARNING "%s; it counts as minutes"
 /* yes, true, on, 1; no, false, off, 0. */
 bool value_yes(const char *text, bool *yes);
+
+/* Whether a setting of the cluster has a time in its value. */
+bool value_setting_has_time(const char *name);
 
 /* HOST:PORT, or HOST, whose port is 7400. `out` gets the first form. */
 bool value_address(const char *text, char out[STORE_ADDRESS_MAX + 1]);
