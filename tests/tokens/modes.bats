@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # A delivery changes permissions only as the user has asked, or else warns.
-# shellcheck disable=SC2016,SC2153,SC2154
+# shellcheck disable=SC2016,SC2030,SC2031,SC2153,SC2154
 load ../lib/harness
 load ../lib/cluster
 load ../lib/commands
@@ -87,6 +87,67 @@ permissions() { (cd etc && stat -c '%g:%a' "$@" | xargs); }
         preserving
         same permissions "$(permissions conf replaced delivered untouched)" '33:640 0:600 0:600 0:644'
     done
+}
+
+# remember_open_key: a local `key` with the mode 644 has vanished with the tree's.
+remember_open_key() {
+    echo placeholder | tee etc/key >"$tree/key"
+    preserving
+    rm "$tree/key"
+    preserving
+    absent etc/key
+}
+
+@test "a remembered mode never opens a secret, also not in a repair or on the way back" {
+    remember_open_key
+    quorumfs put "$tree/key" secret --mode 600
+    preserving 2>&1 | grep 'key" gets the mode 600: its earlier local mode 644'
+    same delivered "$(permissions key)" 0:600
+    rm etc/key
+    preserving
+    same repaired "$(permissions key)" 0:600
+    rm "$tree/key"
+    fails_with 'the reload failed' preserving --reload 'test -e key'
+    same 'put back' "$(permissions key)" 0:600
+    quorumfs put "$tree/key" public --mode 644
+    preserving --mode 640
+    same 'with --mode' "$(permissions key)" 0:640
+    preserving
+    same 'when the tree allows it again' "$(permissions key)" 0:644
+}
+
+# bats test_tags=slow
+@test "a mode that 0.8.0 has remembered only narrows, and that release reads the state" {
+    local old
+    old=$("$QFS_LIB/release.sh" 2d7ecfd9)
+    QUORUMFS=$old remember_open_key
+    quorumfs put "$tree/key" secret --mode 600
+    preserving
+    echo 2 >"$tree/conf"
+    QUORUMFS=$old preserving
+    same files "$(<etc/conf) $(permissions conf key)" '2 33:640 0:600'
+}
+
+@test "a failed reload puts back a local mode that is wider than the tree's" {
+    echo 1 >etc/conf
+    chmod 600 "$tree/conf"
+    preserving
+    mv "$tree"/{conf,moved}
+    fails_with 'the reload failed' preserving --reload 'test -e conf'
+    same permissions "$(permissions conf)" 33:640
+}
+
+@test "a present file that gives a secret more readers is named in the log and by rollout" {
+    preserving --mode 600 2>&1 | grep 'conf" keeps its local mode 640.*stricter mode 600'
+    echo placeholder >etc/key
+    quorumfs put "$tree/key" secret --mode 600
+    preserving 2>&1 | grep 'key" keeps its local mode 644.*stricter mode 600'
+    "$QUORUMFS" follow "$tree" etc --plain --preserve --state state &>>"$S/out" 3>&- &
+    jobs+=("$!")
+    rollout_says 'lets more users read "key"'
+    chmod 600 etc/key
+    echo next >"$tree/key"
+    becomes 'lines of rollout' 1 eval "quorumfs rollout '$tree' | grep -c 'runs it\|preserve'"
 }
 
 @test "--preserve freezes no mode that the follower gave" {

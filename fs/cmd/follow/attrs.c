@@ -1,7 +1,10 @@
 #include "fs/cmd/follow/attrs.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <linux/limits.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
 #include <string.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -48,6 +51,21 @@ static int unless_absent(int error)
     return error == ENODATA || error == ENOTSUP ? 0 : error;
 }
 
+/* Setting an ACL sets the mode too, which must not be wider than `mode` even for a moment. */
+static void limit_acl(char *acl, size_t len, mode_t mode)
+{
+    struct posix_acl_xattr_entry e;
+
+    for (size_t at = sizeof(struct posix_acl_xattr_header); at + sizeof e <= len; at += sizeof e) {
+        memcpy(&e, acl + at, sizeof e);
+        if (le16toh(e.e_tag) == ACL_MASK)
+            e.e_perm &= htole16((mode & S_IRWXG) >> 3);
+        if (le16toh(e.e_tag) == ACL_OTHER)
+            e.e_perm &= htole16(mode & S_IRWXO);
+        memcpy(acl + at, &e, sizeof e);
+    }
+}
+
 /* Without an ACL to set, this removes the one that the file may have inherited. */
 int attrs_copy_access(const struct side_entry *from, const struct side_entry *to, mode_t mode)
 {
@@ -60,6 +78,7 @@ int attrs_copy_access(const struct side_entry *from, const struct side_entry *to
     fd = side_open(to);
     if (fd < 0)
         return errno;
+    limit_acl(acl, len > 0 ? (size_t)len : 0, mode);
     if (len > 0 && fsetxattr(fd, ACL_XATTR, acl, (size_t)len, 0))
         error = errno;
     if (len <= 0 && fremovexattr(fd, ACL_XATTR))

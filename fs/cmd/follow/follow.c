@@ -84,6 +84,8 @@ static void report(struct follower *f, bool departs)
     /* After a loss of the source it is not known yet whether an earlier refusal still holds. */
     const bool refuses =
         f->refusal.len && !may_be_departing(f) && (!f->refused_sum || f->next_ns == NEVER);
+    const char *left_open = refuses ? NULL : plain_warning(&f->plain);
+    const char *why = left_open ? left_open : buf_cstr(refuses ? &f->refusal : &f->warning);
     const struct follower_report r = {.name = f->name,
                                       .state = refuses               ? FOLLOWER_REFUSED
                                                : f->next_ns == NEVER ? FOLLOWER_RUNS
@@ -99,7 +101,7 @@ static void report(struct follower *f, bool departs)
                                       .seen = f->source->seen,
                                       .delay_s = (f->opt.delay_ns + second - 1) / second,
                                       .due_in_s = is_due ? left_ns / second + 1 : 0,
-                                      .why = buf_cstr(refuses ? &f->refusal : &f->warning)};
+                                      .why = why};
 
     if (r.path)
         f->source->kind->report(f->source, &r);
@@ -735,6 +737,7 @@ int client_follow(struct client *c)
     mirror_close(&f.mirror);
     dir_watch_stop(&f.plain.watch);
     manifest_fini(&f.plain.manifest);
+    manifest_fini(&f.plain.left_open);
     if (ending) {
         signal(ending, SIG_DFL);
         raise(ending);

@@ -365,7 +365,7 @@ static int stage(struct install *in, const struct step *s)
         plain_keep_label(&model, &to);
     if (!error)
         mark(in, &to, s->path);
-    if (!error && !s->model)
+    if (!error && (!s->model || s->is_narrowed))
         preserved_note_staged(in, s->path, &to);
     return error;
 }
@@ -386,7 +386,7 @@ static int rename_into_place(struct install *in, const struct step *s)
     if ((S_ISDIR(s->found) && unlinkat(e.dir, e.name, AT_REMOVEDIR)) ||
         renameat(e.dir, temporary_name(in, s->path), e.dir, e.name))
         return errno;
-    if (s->model)
+    if (s->model && !s->is_narrowed)
         preserved_forget_given(in, s->path);
     else
         preserved_note_renamed(in, s->path);

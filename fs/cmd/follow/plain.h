@@ -20,10 +20,12 @@ struct plain {
     const struct follow_options *opt;
     struct manifest manifest;
     struct manifest *changed; /* gets the names that change in DIR */
-    bool needs_reload;        /* the service may have other files than DIR has */
-    int64_t restored_s;       /* see clone_outdate */
-    bool good_has_mode;       /* the good copy was installed with --mode */
-    bool good_preserves;      /* and with --preserve */
+    struct manifest
+        left_open;       /* files to which --preserve gives more readers than they would get */
+    bool needs_reload;   /* the service may have other files than DIR has */
+    int64_t restored_s;  /* see clone_outdate */
+    bool good_has_mode;  /* the good copy was installed with --mode */
+    bool good_preserves; /* and with --preserve */
 
     /* While it is on, DIR has the good copy, but for the names that it reports. */
     struct dir_watch watch;
@@ -56,5 +58,7 @@ void plain_note_reload(struct plain *p);
 bool plain_has_new_options(const struct plain *p);
 /* Records that the present options are those of the good copy. */
 void plain_save_options(struct plain *p, const struct mirror *m);
+/* A warning about `left_open` for the follower's report, or NULL. */
+const char *plain_warning(const struct plain *p);
 
 #endif

@@ -20,6 +20,7 @@ struct step {
     bool is_same;                                       /* the name only has to be listed */
     enum { MODEL_NONE, MODEL_FOUND, MODEL_PATH } model; /* whose permissions --preserve gives it */
     const char *model_path; /* a record, a saved original, or the target of a link */
+    bool is_narrowed;       /* it gets fewer rights than that model has */
     bool has_failed;
     uint64_t source;
 };

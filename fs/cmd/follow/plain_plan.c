@@ -138,17 +138,72 @@ static const char *find_other_model(struct install *in, const char *path, const 
     return file;
 }
 
-/* Whoever closes a file in the tree may be about to put a secret into it. */
-static void warn_if_left_open(struct install *in, const char *path, mode_t local)
+static void forget_left_open(struct install *in, const char *path)
 {
-    struct side_entry e;
-    struct stat was, is;
+    struct manifest_entry *noted = manifest_find(&in->p->left_open, path);
 
-    if (!side_stat(&in->good, path, &e, &was) && !side_stat(&in->copy, path, &e, &is) &&
-        S_ISREG(was.st_mode) && local & was.st_mode & ~is.st_mode & (S_IRGRP | S_IROTH))
+    if (noted)
+        manifest_remove(&in->p->left_open, noted);
+}
+
+/* `asked` has the permissions that the file would get without --preserve. */
+static bool note_if_left_open(struct install *in, const char *path, struct stat asked,
+                              const struct stat *local)
+{
+    bool is_open;
+
+    if (asked.st_gid == OWNER_ANY)
+        asked.st_gid = getegid();
+    is_open = in->p->opt->preserves && S_ISREG(asked.st_mode) && !(asked.st_mode & S_IROTH) &&
+              owner_has_more_readers(&asked, local);
+    if (is_open)
+        manifest_add(&in->p->left_open, path);
+    else
+        forget_left_open(in, path);
+    return is_open;
+}
+
+const char *plain_warning(const struct plain *p)
+{
+    for (const struct manifest_entry *x = p->left_open.entries; x; x = x->hh.next)
+        if (manifest_find(&p->manifest, x->path))
+            return client_format(
+                p->c, "--preserve lets more users read \"%s\" than the tree or --mode does",
+                x->path);
+    return NULL;
+}
+
+static void warn_if_left_open(struct install *in, const char *path, const struct stat *asked,
+                              const struct stat *local)
+{
+    if (!note_if_left_open(in, path, *asked, local) || in->is_way_back)
+        return;
+    if (local->st_mode & ~asked->st_mode & (S_IRGRP | S_IROTH))
         client_warn("\"%s\" keeps its local mode %03o because of --preserve, although it would now "
                     "get the stricter mode %03o",
-                    full_path(in, path), local & 0777, is.st_mode & 0777);
+                    full_path(in, path), local->st_mode & 0777, asked->st_mode & 0777);
+    else
+        client_warn("\"%s\" keeps its local group %u because of --preserve, which could not read "
+                    "it otherwise",
+                    full_path(in, path), local->st_gid);
+}
+
+/* A remembered mode was chosen for an earlier content, and this one may be a secret. The way back
+ * has to give the file the mode that it had. */
+static void narrow(struct install *in, const char *path, struct step *s, struct stat *model)
+{
+    mode_t allowed = s->wanted.st_mode | (s->wanted.st_mode & S_IRWXO) << 3, excess;
+
+    allowed |= (allowed & (S_IRGRP | S_IROTH)) >> 2; /* who may read it may also run it */
+    excess = model->st_mode & ~allowed & (S_IRWXG | S_IRWXO);
+    s->is_narrowed = excess && (!in->is_way_back || preserved_was_narrowed(in, path));
+    if (!s->is_narrowed)
+        return;
+    if (!S_ISREG(s->found))
+        client_warn("\"%s\" gets the mode %03o: its earlier local mode %03o allows more than the "
+                    "tree or --mode does",
+                    full_path(in, path), model->st_mode & ~excess & 0777, model->st_mode & 0777);
+    model->st_mode &= ~excess;
 }
 
 static void preserve(struct install *in, const char *path, const struct stat *found, struct step *s)
@@ -159,14 +214,18 @@ static void preserve(struct install *in, const char *path, const struct stat *fo
         s->model = MODEL_FOUND;
         model = *found;
     } else {
-        s->model_path = preserved_find_local(in, path, &model);
+        const char *record = preserved_find_local(in, path, &model);
+
+        s->model_path = record;
         if (!s->model_path && !S_ISREG(s->found))
             s->model_path = find_other_model(in, path, found, s, &model);
         if (!s->model_path)
             return;
         s->model = MODEL_PATH;
+        if (record || !S_ISLNK(s->found))
+            narrow(in, path, s, &model);
     }
-    warn_if_left_open(in, path, model.st_mode);
+    warn_if_left_open(in, path, &s->wanted, &model);
     s->wanted.st_mode = compare_plain_mode(model.st_mode);
     s->wanted.st_uid = model.st_uid;
     s->wanted.st_gid = model.st_gid;
@@ -228,8 +287,11 @@ static int plan_one(struct level *level, bool *is_directory)
         s.is_foreign = true;
     if (known)
         known->is_wanted = true;
-    if (known ? is_up_to_date(in, known, &s, &found) : S_ISDIR(s.found))
+    if (known ? is_up_to_date(in, known, &s, &found) : S_ISDIR(s.found)) {
+        (void)note_if_left_open(in, path, s.wanted, &found);
         return 0;
+    }
+    forget_left_open(in, path);
     if ((in->p->opt->preserves || (in->is_way_back && in->p->good_preserves)) &&
         S_ISREG(s.wanted.st_mode))
         preserve(in, path, &found, &s);
@@ -290,6 +352,7 @@ int plain_plan(struct install *in)
 
     plain_want_all(in, false);
     in->p->foreign_sum = 0;
+    manifest_fini(&in->p->left_open);
     error = plan_name(&(struct level){.in = in, .dir = ""}, in->copy.root, ".");
     return error ? plain_fail(in, "fill", "", error) : 0;
 }

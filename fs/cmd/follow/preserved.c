@@ -1,7 +1,8 @@
 /* The records of a file are named by a hash of its path. HASH.local is an empty file with the local
  * permissions. HASH.given is a symbolic link whose text describes those that the follower gave.
  * HASH.staged is the same for a file that is about to be renamed into place, so that after a crash
- * either file is recognized. */
+ * either file is recognized. HASH.narrowed exists while the local permissions apply only in part.
+ */
 #include "fs/cmd/follow/preserved.h"
 
 #include <errno.h>
@@ -18,6 +19,7 @@
 #include "fs/cmd/follow/state_dir.h"
 
 #define LOCAL "local"
+#define NARROWED "narrowed"
 #define GIVEN "given"
 #define STAGED "staged"
 
@@ -65,6 +67,11 @@ static bool record_says(struct install *in, const char *path, const char *kind, 
 bool preserved_was_given(struct install *in, const char *path)
 {
     return symlinks_read(in->p->c, record_path(in, path, GIVEN));
+}
+
+bool preserved_was_narrowed(struct install *in, const char *path)
+{
+    return symlinks_read(in->p->c, record_path(in, path, NARROWED));
 }
 
 const char *preserved_find_local(struct install *in, const char *path, struct stat *st)
@@ -216,13 +223,29 @@ static int record_found(struct install *in, const char *path, bool is_needed)
         return 0;
     }
     error = record_local(in, path, &e);
-    if (!error)
-        preserved_forget_given(in, path);
-    else if (is_needed && !in->is_way_back)
+    if (error && is_needed && !in->is_way_back)
         return plain_fail(in, "save the permissions of", path, error);
-    else
+    if (error) {
         warn_of_failure(in, error);
+        return 0;
+    }
+    preserved_forget_given(in, path);
+    remove_record(in, path, NARROWED);
     return 0;
+}
+
+/* The model may be a saved original, which is not looked at while the file is present. */
+static int record_narrowed(struct install *in, const struct step *s)
+{
+    int error;
+
+    if (!s->is_narrowed || preserved_was_narrowed(in, s->path))
+        return 0;
+    error = record_local(in, s->path, &(struct side_entry){.dir = AT_FDCWD, .name = s->model_path});
+    if (!error && symlink("yes", record_path(in, s->path, NARROWED)))
+        error = errno;
+    in->has_unflushed_records = true;
+    return error ? plain_fail(in, "save the permissions of", s->path, error) : 0;
 }
 
 int preserved_record_found(struct install *in)
@@ -234,6 +257,8 @@ int preserved_record_found(struct install *in)
     for (size_t i = 0; !status && i < in->n_steps; i++)
         if (S_ISREG(in->steps[i].found))
             status = record_found(in, in->steps[i].path, in->steps[i].model != MODEL_FOUND);
+    for (size_t i = 0; !status && i < in->n_steps; i++)
+        status = record_narrowed(in, &in->steps[i]);
     for (const struct manifest_entry *x = plain_first_removable(in); !status && x; x = x->hh.next)
         if (!x->is_wanted)
             status = record_found(in, x->path, true);

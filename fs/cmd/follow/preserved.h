@@ -15,6 +15,8 @@ bool preserved_is_on(const struct install *in);
 bool preserved_is_given(struct install *in, const char *path);
 /* Whether the last regular file of that name had them. */
 bool preserved_was_given(struct install *in, const char *path);
+/* Whether the follower has narrowed the local permissions since a file last had them. */
+bool preserved_was_narrowed(struct install *in, const char *path);
 /* The path of an empty file with the last local permissions, which `st` gets. NULL: it had none. */
 const char *preserved_find_local(struct install *in, const char *path, struct stat *st);
 
