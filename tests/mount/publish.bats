@@ -415,7 +415,7 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     quorumfs put "$T/app/f" brief --ttl 1h
     echo 2 >app/g
     quorumfs publish "$S/src" "$T/app" 2>>"$S/said"
-    same warnings "$(grep -c "\"$t/app/f\" keeps its lease" "$S/said") $(wc -l <"$S/said")" '2 2'
+    same warnings "$(grep -c "\"$t/app/f\" keeps its lease" "$S/said") $(grep -vc 'are not undone' "$S/said")" '2 2'
     quorumfs put "$T/app/f" lasting
 }
 
@@ -450,7 +450,7 @@ revision $(rev): 1 added, 0 changed, 0 removed"
     ln -s "$S/src" dir
     before=$(rev)
     rm dir && mkdir dir
-    ends_with 1 'did not exist' quorumfs rollback dir/f "$before"
+    ends_with 1 'dir" leads out of the tree' quorumfs rollback dir/f "$before"
 }
 
 @test "a command finds the mount by a bind mount, or takes the only one, or asks which" {

@@ -62,8 +62,10 @@ is_undone() {
     is_undone env -C "$D" sh -c 'sed s/good/bad/ site >t && mv t site'
     for save in 't=$(mktemp -p .) && echo bad >$t && chmod 644 $t && mv $t site' \
         'echo bad >t && mv t new' 'ln -s other t && mv -T t site' 'echo bad >t && mv -b t site'; do
+        before=$(<"$M1/.quorum/revision")
         env -C "$D" sh -c "$save"
-        same warnings "$(quorumfs rollback "$D" 2>&1 >/dev/null)" ''
+        same warnings "$(quorumfs rollback "$D" 2>&1 >/dev/null | sed 's/ (.*//')" \
+            "quorumfs: these revisions of the minute before are not undone: $before"
         diff -r good "$D"
     done
 }

@@ -176,6 +176,78 @@ links_and_errors() {
 
 @test "links and errors" { by_each_way links_and_errors; }
 
+switched_link() {
+    local first second
+    mkdir src/{blue,green}
+    for name in blue green; do echo $name | tee src/$name/{db,$name}; done
+    ln -s blue src/current
+    ln -s current/db src/db
+    q publish src app
+    first=$(revision)
+    q put app/blue/db later
+    second=$(revision)
+    ln -sfn green src/current
+    q publish src app
+    for name in current/db db; do same "$name" "$(q get app/$name --at "$first")" blue; done
+    q get -r app/current/ --at "$first" | grep blue/blue
+    q ls app/current/ --at "$first" | grep blue/blue
+    q diff "$first..$second" app/current/db | grep -x +later
+    ends_with 4 'there is no' q get app/current/green --at "$first"
+    ends_with 1 'symbolic link "app/current"' q diff "$first" app/current/db
+    ends_with 1 'symbolic link "app/current"' q log app/current/db --since "$first"
+    ends_with 1 'symbolic link "app/current"' q rollback app/current/db "$first"
+    q rollback app/current "$first"
+}
+
+@test "a path at an old revision leads through the links of that revision" { by_each_way switched_link; }
+
+# bats test_tags=slow
+@test "in random histories with links, get --at equals .quorum/at" {
+    local way step name path wanted seen found=0 names=(a b c) targets=(a b c d1 d2 d1 d2 ../app/d1 d2/f none)
+    local paths=({a,b,c}{/f,/f,/up/f,})
+    local -A revisions
+    RANDOM=${QFS_SEED:-1}
+    for step in $(seq "$(rounds_of 12 100)"); do
+        rm -rf src
+        mkdir -p src/d{1,2}
+        for name in "${names[@]}"; do
+            if ((RANDOM % 5)); then ln -s "${targets[RANDOM % ${#targets[@]}]}" "src/$name"; else mkdir "src/$name"; fi
+        done
+        for name in d1 d2; do ln -s "../${names[RANDOM % 3]}" src/$name/up; done
+        find src -type d -exec sh -c 'for d; do echo "$d $0" >$d/f; done' "$step" {} +
+        for way in mount socket; do
+            revisions[$way$step]=$(q publish src app --json | grep -oP '^\{"revision":\K\d+')
+        done
+    done
+    for ((; step > 0; step--)); do
+        for _ in 1 2 3; do
+            path=app/${paths[RANDOM % ${#paths[@]}]}
+            wanted=$(cat "$M1/.quorum/at/${revisions[mount$step]}/$path") || wanted=fails
+            [ "$wanted" = fails ] || found=$((found + 1))
+            for way in mount socket token; do
+                seen=$(q get "$path" --at "${revisions[${way/token/mount}$step]}") || seen=fails
+                same "$path of step $step by $way" "$seen" "$wanted"
+            done
+        done
+    done
+    ((found > 0))
+}
+
+@test "an old revision can be read although today's link loops or leaves the tree" {
+    local first target way
+    mkdir -p "$M1/app/d"
+    echo old >"$M1/app/d/f"
+    first=$(<"$M1/.quorum/revision")
+    for target in d "$S"; do
+        rm -r "$M1/app/d"
+        ln -s "$target" "$M1/app/d"
+        same 'by its key' "$(way=mount q get app/d/f --at "$first")" old
+        same 'by its full path' "$(quorumfs get "$M1/app/d/f" --at "$first")" old
+        same 'from within' "$(cd "$M1/app" && quorumfs get d/f --at "$first")" old
+    done
+    for way in mount token; do ends_with 1 'link "app/d" leads out of the tree' q get app/d/f --at head; done
+}
+
 increment() {
     local seen status=5
     q put "app/own$1" x >/dev/null || return

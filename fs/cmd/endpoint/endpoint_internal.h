@@ -29,7 +29,7 @@ struct endpoint_ops {
 
     /* These two are NULL if no links are followed. The first gives the absolute path that was meant
      * by `typed`, with its links. The second returns EXDEV if that leads out of the tree. */
-    const char *(*local_path)(struct client *c, const char *typed);
+    const char *(*local_path)(struct client *c, const char *typed, bool follow);
     int (*find_route)(struct client *c, const char *local, int64_t rev, struct route *out);
 
     const struct update_ops *update;

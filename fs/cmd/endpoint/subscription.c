@@ -405,10 +405,10 @@ int subscription_open_log(struct client *c, const char *path, int64_t at, int64_
 }
 
 /* No event would ever come for such a path. Missing rights are explained by a later step. */
-static int refuse_links(struct client *c, const char *path)
+static int refuse_links(struct client *c, const char *path, int64_t rev)
 {
     struct side tree = {.root = -1, .top = ""};
-    int status = revision_open(c, 0, path, 0, &tree);
+    int status = revision_open(c, rev, path, 0, &tree);
 
     if (status && !c->outage) {
         buf_clear(c->why);
@@ -425,11 +425,13 @@ int subscription_open(struct client *c, const char *path, const char *typed, con
 {
     const struct endpoint_ops *ops = endpoint_ops(c);
     const struct states_ops *states = c->endpoint->states;
-    int status = ops->find_route ? 0 : refuse_links(c, path);
+    int status = ops->find_route ? 0 : refuse_links(c, path, 0);
 
     begin(c, path, s);
     if (!status && since)
         status = revision_find(c, since, true, &s->at);
+    if (!status && since && !ops->find_route)
+        status = refuse_links(c, path, s->at);
     if (status)
         return status;
     status = revision_head(c, &s->head);
@@ -441,7 +443,7 @@ int subscription_open(struct client *c, const char *path, const char *typed, con
     }
     s->route_checked = s->at = since ? s->at : s->head;
     if (!status && ops->find_route) {
-        s->local = ops->local_path(c, typed);
+        s->local = ops->local_path(c, typed, true);
         buf_clear(&s->route.path);
         status = explain_route(s, s->at, ops->find_route(c, s->local, s->at, &s->route));
     }

@@ -442,7 +442,7 @@ static int check_has_undone(struct copy *p)
 {
     struct client *c = p->c;
     struct last_change last;
-    const int status = last_change_find(c, p->path, &last);
+    const int status = last_change_find(c, p->path, &last, NULL);
     const int64_t before = last.before;
     const char *text = client_format(
         c, "\"%s\" has not changed since revision %" PRId64 "%s", c->words[0], p->source_rev,

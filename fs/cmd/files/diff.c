@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "fs/cmd/base/pager.h"
+#include "fs/cmd/endpoint/old_path.h"
 #include "fs/cmd/endpoint/open.h"
 #include "fs/cmd/endpoint/revision.h"
 #include "fs/cmd/files/last_change.h"
@@ -52,8 +53,8 @@ static int find_range(struct client *c, const struct diff_words *w, const char *
                       int64_t *old_rev, int64_t *new_rev)
 {
     struct last_change last = {0};
-    const int status =
-        w->old_rev ? revision_find(c, w->old_rev, true, old_rev) : last_change_find(c, path, &last);
+    const int status = w->old_rev ? revision_find(c, w->old_rev, true, old_rev)
+                                  : last_change_find(c, path, &last, NULL);
 
     if (!w->old_rev)
         *old_rev = last.before;
@@ -77,6 +78,8 @@ int client_diff(struct client *c)
         status = endpoint_open(c, w.path, false, &p.path);
     if (!status)
         status = find_range(c, &w, p.path, &old_rev, &new_rev);
+    if (!status)
+        status = old_path_find_common(c, w.path, p.path, old_rev, new_rev, &p.path);
     if (!status)
         status = patch_touch_between(&p, old_rev, new_rev);
     if (!status && !p.touched && (status = revision_knows_path(c, p.path, old_rev)) &&

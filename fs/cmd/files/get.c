@@ -9,12 +9,15 @@
 #include <unistd.h>
 
 #include "fs/cmd/base/show.h"
+#include "fs/cmd/endpoint/old_path.h"
 #include "fs/cmd/endpoint/open.h"
 #include "fs/cmd/endpoint/revision.h"
 #include "store/base/hex.h"
 
 struct reading {
     struct client *c;
+    const char *typed;
+    const char *today; /* what the path means without --at */
     struct revision_scope scope;
     struct revision_query query;
     struct side tree;
@@ -38,23 +41,42 @@ static int explain_missing(struct reading *r)
     return CLIENT_EXIT_MISSING;
 }
 
+static int find_old_path(struct reading *r, bool follows_last)
+{
+    struct old_path old = {.rev = r->query.rev, .follows_last = follows_last};
+    const int status = old_path_find(r->c, r->typed, r->today, &old);
+
+    r->scope.path = old.path;
+    return status;
+}
+
+static int open_entry(struct reading *r)
+{
+    const int status = revision_open_some(r->c, &r->query, &r->tree);
+    const int error = status ? 0 : side_stat(&r->tree, r->scope.path, &r->entry, &r->st);
+
+    return error == ENOENT ? explain_missing(r) : error ? cannot_read(r, error) : status;
+}
+
 static int open_path(struct client *c, uint32_t depth, enum revision_detail detail,
                      struct reading *r)
 {
-    const char *at = c->option[CLIENT_AT];
-    int status, error;
+    const char *at = c->option[CLIENT_AT], *slash = c->words[0] ? strrchr(c->words[0], '/') : NULL;
+    int status;
 
     *r = (struct reading){.c = c,
+                          .typed = c->words[0],
                           .scope.depth = depth,
                           .query = {.scopes = &r->scope, .n_scopes = 1, .detail = detail},
                           .tree = {.root = -1, .top = ""}};
-    status = endpoint_open(c, c->words[0], !at, &r->scope.path);
+    status = at ? old_path_open_endpoint(c, &r->typed, &r->scope.path)
+                : endpoint_open(c, r->typed, true, &r->scope.path);
     if (!status && at)
         status = revision_find(c, at, false, &r->query.rev);
-    if (!status)
-        status = revision_open_some(c, &r->query, &r->tree);
-    error = status ? 0 : side_stat(&r->tree, r->scope.path, &r->entry, &r->st);
-    return error == ENOENT ? explain_missing(r) : error ? cannot_read(r, error) : status;
+    r->today = r->scope.path;
+    if (!status && at)
+        status = find_old_path(r, slash && !slash[1]); /* a listing shows a link at the end */
+    return status ? status : open_entry(r);
 }
 
 /* The revision is left out if the caller may not know it. The kernel tells none of a link. */
@@ -122,6 +144,29 @@ static void print_value(struct buf *value)
         putchar('\n');
 }
 
+/* `value` comes with the target of a link. At an old revision it gets the file behind that link. */
+static int read_behind_link(struct reading *r, struct buf *value)
+{
+    struct client *c = r->c;
+    int status = 0, error;
+
+    if (c->option[CLIENT_AT]) {
+        side_close(&r->tree);
+        status = find_old_path(r, true);
+        if (!status)
+            status = open_entry(r);
+    }
+    if (status)
+        return status;
+    if (!S_ISREG(r->st.st_mode))
+        return client_fail(c,
+                           "\"%s\" is a symbolic link to \"%s\": name that path, which starts at "
+                           "the link's directory if it is relative",
+                           c->words[0], buf_cstr(value));
+    error = side_content(&r->entry, r->st.st_mode, value);
+    return error ? cannot_read(r, error) : 0;
+}
+
 static int get_one(struct client *c)
 {
     struct buf value = {0};
@@ -135,10 +180,7 @@ static int get_one(struct client *c)
     if (!status && (error = side_content(&r.entry, r.st.st_mode, &value)))
         status = cannot_read(&r, error);
     if (!status && S_ISLNK(r.st.st_mode))
-        status = client_fail(c,
-                             "\"%s\" is a symbolic link to \"%s\": name that path, which starts at "
-                             "the link's directory if it is relative",
-                             c->words[0], buf_cstr(&value));
+        status = read_behind_link(&r, &value);
     if (!status && c->option[CLIENT_JSON])
         print_json(&r, &value);
     else if (!status)
@@ -158,6 +200,8 @@ static int print_key(struct comparison *k, const char *path, struct json_object 
 
     if (!error)
         error = side_content(&e, st.st_mode, value);
+    if (!error && list && e.known) /* what is preloaded has no mod_revision */
+        error = side_find(k->new, path, &e);
     if (error)
         return compare_unreadable(k, k->new, path, error);
     if (list) {
@@ -180,7 +224,7 @@ static int get_recursive(struct client *c)
     struct json_object *list = c->option[CLIENT_JSON] ? show_json_array() : NULL;
     int status = open_path(c, REVISION_DEEP, REVISION_CONTENTS, &r);
 
-    if (!status && !list && S_ISDIR(r.st.st_mode)) /* what is preloaded has no mod_revision */
+    if (!status && S_ISDIR(r.st.st_mode))
         revision_preload(c, &r.tree, r.query.rev, r.scope.path);
     if (!status)
         status = compare(&k, r.scope.path, true);

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "fs/cmd/base/path.h"
 #include "fs/cmd/endpoint/endpoint.h"
@@ -72,9 +73,7 @@ static int read_step_before(struct history *h, size_t index, const struct event 
 
 /* ---- What counts as a change ---- */
 
-/* Compares what was touched, and clears the patch. `is_exact`: owners and added attributes count.
- */
-static int differs(struct patch *p, int64_t old_rev, int64_t new_rev, bool is_exact, bool *out)
+int last_change_differs(struct patch *p, int64_t old_rev, int64_t new_rev, bool is_exact, bool *out)
 {
     const size_t mark = client_mark(p->c);
     struct side after = {.root = -1, .top = ""}, before = after;
@@ -106,7 +105,8 @@ static int is_change(struct history *h, size_t first, size_t end, bool *out)
 
     for (size_t i = first; i < end; i++)
         patch_touch(&p, &list[i]);
-    return differs(&p, events_revision_before(&list[end - 1]), list[first].rev, true, out);
+    return last_change_differs(&p, events_revision_before(&list[end - 1]), list[first].rev, true,
+                               out);
 }
 
 /* ---- One save ---- */
@@ -370,9 +370,48 @@ static int describe(struct history *h, const struct extent *x, struct last_chang
     return status || out->choices || out->emptied ? status : check_writer(h, x, out);
 }
 
+/* ---- The minute before ---- */
+
+static void add_name(struct client *c, struct earlier_changes *out, const char *name)
+{
+    out->names = out->names ? client_format(c, "%s, %s", out->names, name) : name;
+}
+
+/* It reads only the log, so that a rollback stays quick. */
+static int list_earlier(struct history *h, const struct extent *x, struct earlier_changes *out)
+{
+    enum { NAMED_MAX = 8 };
+    const struct event step = h->events.list[x->end - 1];
+    size_t at = x->end;
+
+    for (int n = 0;; n++, at = events_end_of_revision(&h->events, at)) {
+        const int status = read_step_before(h, at, &step);
+        const struct event *e = &h->events.list[at];
+
+        if (status || at == h->events.n || step.time_ns - e->time_ns > PAUSE_MAX_S * SECOND)
+            return status;
+        if (n == NAMED_MAX) {
+            const int64_t first = revision_at_time(h->c, step.time_ns - PAUSE_MAX_S * SECOND);
+
+            add_name(h->c, out,
+                     client_format(h->c, "any up to %" PRId64 " (see quorumfs log)", e->rev));
+            out->before = MAX(MAX(h->oldest, 1), MIN(first, events_revision_before(e)));
+            return 0;
+        }
+        add_name(h->c, out, last_change_name(h->c, e));
+        out->before = events_revision_before(e);
+    }
+}
+
+const char *last_change_name(struct client *c, const struct event *e)
+{
+    return client_format(c, "%" PRId64 " (%s \"%s\"%s%s)", e->rev, e->what, e->path,
+                         *e->command ? " by " : "", e->command);
+}
+
 /* ---- The last one ---- */
 
-static int search(struct history *h, struct last_change *out)
+static int search(struct history *h, struct last_change *out, struct earlier_changes *earlier)
 {
     struct extent x = {0};
 
@@ -388,6 +427,8 @@ static int search(struct history *h, struct last_change *out)
             status = add_temporary(h, &x, out);
         if (!status)
             status = is_change(h, x.first, x.end, &found);
+        if (!status && found && earlier)
+            status = list_earlier(h, &x, earlier);
         if (status || found)
             return status ? status : describe(h, &x, out);
     }
@@ -397,24 +438,26 @@ static int search(struct history *h, struct last_change *out)
                        CHANGES_MAX, h->path);
 }
 
-static int find_until(struct client *c, const char *path, int64_t last, struct last_change *out)
+static int find_until(struct client *c, const char *path, int64_t last, struct last_change *out,
+                      struct earlier_changes *earlier)
 {
     struct history h = {.c = c, .path = path, .cursor.unread = last};
     int status = endpoint_status(c, "compacted", &h.oldest);
 
     if (!status)
-        status = search(&h, out);
+        status = search(&h, out, earlier);
     events_free(&h.events);
     return status;
 }
 
-int last_change_find(struct client *c, const char *path, struct last_change *out)
+int last_change_find(struct client *c, const char *path, struct last_change *out,
+                     struct earlier_changes *earlier)
 {
     int64_t head = 0;
     const int status = revision_head(c, &head);
 
     *out = (struct last_change){0};
-    return status ? status : find_until(c, path, head, out);
+    return status ? status : find_until(c, path, head, out, earlier);
 }
 
 static int check_not_back_at(struct client *c, const char *path, int64_t earlier, int64_t before)
@@ -427,7 +470,7 @@ static int check_not_back_at(struct client *c, const char *path, int64_t earlier
     if (!status)
         status = patch_touch_between(&p, earlier, head);
     if (!status)
-        status = differs(&p, earlier, head, false, &is_new);
+        status = last_change_differs(&p, earlier, head, false, &is_new);
     patch_clear(&p);
     if (status || is_new)
         return status;
@@ -440,7 +483,7 @@ static int check_not_back_at(struct client *c, const char *path, int64_t earlier
 int last_change_check_no_undo(struct client *c, const char *path, int64_t before)
 {
     struct last_change earlier = {0};
-    int status = find_until(c, path, before, &earlier);
+    int status = find_until(c, path, before, &earlier, NULL);
 
     if (!status && earlier.before)
         status = check_not_back_at(c, path, earlier.before, before);

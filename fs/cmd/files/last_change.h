@@ -16,8 +16,23 @@ struct last_change {
     int64_t before_writer; /* the revision before those */
 };
 
+struct earlier_changes { /* in the minute before the last one */
+    const char *names;   /* of the newest few; NULL: there are none */
+    int64_t before;      /* the revision before all of them */
+};
+
+/* For messages: the revision of an event, with what it has done. */
+const char *last_change_name(struct client *c, const struct event *e);
+
 /* These return 0 or an exit status. */
-int last_change_find(struct client *c, const char *path, struct last_change *out);
+
+/* `earlier` is zeroed, or NULL. */
+int last_change_find(struct client *c, const char *path, struct last_change *out,
+                     struct earlier_changes *earlier);
+/* Compares what was touched, and clears the patch. `is_exact`: owners and added attributes count.
+ */
+int last_change_differs(struct patch *p, int64_t old_rev, int64_t new_rev, bool is_exact,
+                        bool *out);
 /* Fails if that change has undone the one before it: a repeated `rollback --now` must not bring a
  * mistake back. */
 int last_change_check_no_undo(struct client *c, const char *path, int64_t before);

@@ -10,6 +10,7 @@
 #include "fs/cmd/base/pager.h"
 #include "fs/cmd/base/show.h"
 #include "fs/cmd/base/terminal.h"
+#include "fs/cmd/endpoint/old_path.h"
 #include "fs/cmd/endpoint/open.h"
 #include "fs/cmd/endpoint/revision.h"
 #include "fs/cmd/endpoint/subscription.h"
@@ -369,6 +370,22 @@ static void note_compacted(const struct log *l)
                                                       : "has been compacted");
 }
 
+/* A path that led nowhere at --since can only mean what it means today. */
+static int check_links(struct log *l, int64_t head)
+{
+    struct client *c = l->c;
+    struct old_path then = {.rev = l->since};
+    const int status = old_path_find(c, c->words[0], l->patch.path, &then);
+
+    if (status || !strcmp(then.path, l->patch.path))
+        return status;
+    if (!*then.links && revision_knows_path(c, then.path, then.rev)) {
+        buf_clear(c->why);
+        return 0;
+    }
+    return old_path_find_common(c, c->words[0], l->patch.path, l->since, head, &l->patch.path);
+}
+
 static int prepare(struct log *l, int64_t *head)
 {
     struct client *c = l->c;
@@ -384,6 +401,8 @@ static int prepare(struct log *l, int64_t *head)
         status = revision_find(c, since, true, &l->since);
     if (!status)
         status = revision_head(c, head);
+    if (!status && !l->from_oldest)
+        status = check_links(l, *head);
     if (!status && l->from_oldest)
         status = endpoint_status(c, "compacted", &l->since);
     if (!status)

@@ -6,10 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/cmd/endpoint/old_path.h"
 #include "fs/cmd/endpoint/open.h"
 #include "fs/cmd/files/copy.h"
 #include "fs/cmd/files/last_change.h"
 #include "fs/cmd/files/owner.h"
+#include "fs/cmd/files/pending.h"
 #include "fs/cmd/files/since.h"
 
 /* ---- --wait ---- */
@@ -220,14 +222,18 @@ static int open_source(struct copy *p)
 
 static int open_named_revision(struct copy *p)
 {
-    const int status = revision_find(p->c, p->c->words[1], false, &p->source_rev);
+    int status = revision_find(p->c, p->c->words[1], false, &p->source_rev);
 
+    if (!status)
+        status = old_path_check(p->c, p->c->words[0], p->path, p->source_rev);
     return status ? status : open_source(p);
 }
 
 /* Names what stays, although the user may take it for a part of the last change. */
-static void warn_of_rest(const struct last_change *last)
+static void warn_of_rest(const struct last_change *last, const char *earlier)
 {
+    if (earlier)
+        client_warn("these revisions of the minute before are not undone: %s", earlier);
     if (last->emptied)
         client_warn("\"%s\" goes back to being empty, because its writer had emptied it before "
                     "writing it; to undo that too, name revision %" PRId64,
@@ -247,8 +253,11 @@ static int open_last_change(struct copy *p)
     struct client *c = p->c;
     struct last_change last;
     int64_t head = 0;
-    int status = last_change_find(c, p->path, &last);
+    struct earlier_changes earlier = {0};
+    int status = last_change_find(c, p->path, &last, &earlier);
 
+    if (!status && last.before)
+        status = old_path_check(c, c->words[0], p->path, last.before);
     if (status)
         return status;
     if (!last.before)
@@ -266,9 +275,16 @@ static int open_last_change(struct copy *p)
     if (c->option[CLIENT_NOW])
         status = last_change_check_no_undo(c, p->path, last.before);
     if (!status)
-        warn_of_rest(&last);
-    if (!status)
         status = revision_head(c, &head);
+    if (!status && c->option[CLIENT_NOW])
+        status = pending_check(
+            &(struct pending_query){.c = c,
+                                    .path = p->path,
+                                    .target = last.before,
+                                    .head = head,
+                                    .assumed = earlier.names ? earlier.before : last.before});
+    if (!status)
+        warn_of_rest(&last, earlier.names);
     if (!status)
         status = patch_touch_between(&p->touched, last.before, head);
     patch_touch_parents(&p->touched);

@@ -135,7 +135,7 @@ static void settle_lost(struct rollout *r)
             if (!is_settled || all[i].life != FOLLOWER_LOST)
                 continue;
             all[i].life = FOLLOWER_DEPARTED;
-            all[i].age_s = INT32_MAX; /* so it says nothing of the others */
+            all[i].age_s = ROLLOUT_SETTLED_AGE; /* so it says nothing of the others */
         }
     }
 }

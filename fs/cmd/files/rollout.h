@@ -8,6 +8,8 @@
 
 struct json_object;
 
+#define ROLLOUT_SETTLED_AGE INT32_MAX /* of a lost follower that was replaced or revoked */
+
 struct rollout {
     struct client *c;
     const char *path;

@@ -23,13 +23,13 @@ static const char *in_tree(struct client *c, const char *absolute)
     return mount && trees_are_same(c, mount, root) ? inside : NULL;
 }
 
-const char *route_local_path(struct client *c, const char *typed)
+const char *route_local_path(struct client *c, const char *typed, bool follow)
 {
-    const char *resolved = path_resolve(c, typed, true), *from = path_absolute(c, ".");
+    const char *resolved = path_resolve(c, typed, follow), *from = path_absolute(c, ".");
 
     if (*typed == '/')
         return typed;
-    if (!from || !resolved || !in_tree(c, resolved))
+    if (!from || !(in_tree(c, from) || (resolved && in_tree(c, resolved))))
         from = endpoint_rules(c)->root;
     return client_format(c, "%s/%s", from, typed);
 }

@@ -5,7 +5,7 @@
 
 #include "fs/cmd/endpoint/subscription.h"
 
-const char *route_local_path(struct client *c, const char *typed);
+const char *route_local_path(struct client *c, const char *typed, bool follow);
 int route_find(struct client *c, const char *local, int64_t rev, struct route *out);
 
 #endif

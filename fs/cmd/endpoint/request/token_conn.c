@@ -28,6 +28,8 @@ static int parse_file(struct client *c, struct access_token *out, uint64_t *sum,
     int err = is_in_variable(c) ? buf_printf(&text, "%s", c->access_token)
                                 : opts_read_text(path, &text, why);
 
+    if (err && !is_in_variable(c)) /* the user may have meant something else by --to */
+        buf_printf(why, " (it was given as the token file)");
     if (!err && (err = access_token_take(buf_cstr(&text), out, &fault)))
         buf_printf(why, "\"%s\" has no token: %s", path,
                    strstr(buf_cstr(&text), SHOW_BASE64_TOKEN)

@@ -1,0 +1,124 @@
+#!/usr/bin/env bats
+# `rollback --now` without REV delivers no change that it does not undo.
+# shellcheck disable=SC2016,SC2153,SC2154
+load ../lib/harness
+load ../lib/cluster
+load ../lib/commands
+load tokens
+
+setup_file() { cluster_file 1 && allow_log 'parts: |control: '; }
+teardown_file() { cluster_file_end; }
+teardown() { leave_token_test; }
+setup() {
+    enter_token_test
+    D=$M1/$T/conf
+    mkdir good
+    echo good | tee good/site >good/other
+    echo bad >bad
+    quorumfs token create "$T" --publish "$T" -o token --mount "$M1" 2>/dev/null
+    quorumfs publish good "$D"
+    good=$(<"$M1/.quorum/revision")
+}
+
+follow_late() { # follow_late PATH OPTION...
+    "$QUORUMFS" follow "$1" live --plain --state state --delay 1h "${@:2}" &>>"$S/out" 3>&- &
+    jobs+=("$!")
+    rollout_says '1 runs it'
+}
+
+edit() { env -C "$D" BAD="$S/bad" sh -c "$1"; }
+files_of() { (cd "$1" && find . -mindepth 1 -printf '%p %m %l\n' -type f -exec cksum {} \; | sort); }
+is_spared() { same "the follower's files" "$(files_of live)" "$(files_of good)"; }
+
+# is_refused ARGUMENT...: by rollback --now, whose words are in the file `said`.
+is_refused() {
+    local before status=0
+    before=$(<"$M1/.quorum/revision")
+    quorumfs rollback "$@" --now 2>said || status=$?
+    cat said
+    same 'status and revision' "$status $(<"$M1/.quorum/revision")" "1 $before"
+    grep -q 'taken yet, so choose' said
+}
+
+take_first_advice() {
+    eval "$(grep -om1 'quorumfs rollback .*' said) --wait"
+    diff -r good "$D"
+    is_spared
+}
+
+@test "a rollback of half an edit is refused, and the first command that it prints undoes all" {
+    follow_late "$D"
+    for steps in 'cp $BAD site; chmod 640 site' 'mv site site.bak; cp $BAD site' ': >site; echo x >site'; do
+        edit "$steps"
+        is_refused "$D"
+        take_first_advice
+    done
+}
+
+@test "that holds with tokens too, and for a follower that was killed" {
+    follow_late "$T/conf" --token-file token
+    edit 'cp $BAD site; chmod 640 site'
+    is_refused "$T/conf" --token-file token
+    take_first_advice
+    kill -KILL "${jobs[0]}"
+    edit 'cp $BAD site; chmod 640 site'
+    is_refused "$D"
+}
+
+@test "the rollback of one file delivers no change of another one" {
+    follow_late "$D"
+    edit 'cp $BAD site; cp $BAD other'
+    is_refused "$D/site"
+    take_first_advice
+}
+
+@test "a follower that the rollback does not reach is no obstacle" {
+    follow_late "$D"
+    edit 'cp $BAD site; cp $BAD ../nginx/conf'
+    quorumfs rollback "$M1/$T" --now
+    same content "$(<"$M1/$T/nginx/conf")" 1
+    is_spared
+}
+
+@test "a rollback names the changes of the minute before that it leaves" {
+    edit 'cp $BAD site; chmod 640 site'
+    quorumfs rollback "$D" 2>&1 | grep -F "are not undone: $((good + 1)) (put \"$T/conf/site\" by cp), $good ("
+    edit 'cp site t; sed -i s/bad/worse/ t; mv t site'
+    quorumfs rollback "$D" 2>&1 | grep 'are not undone: .*/t" by sed'
+}
+
+@test "--to is short for --token-file, and its error says so" {
+    ends_with 2 'given as the token file' quorumfs rollback "$D" --to 5
+}
+
+# bats test_tags=slow
+@test "after random edits, rollback --now leaves a delayed follower as it was, or refuses" {
+    local round n steps before undone=0 refused=0 names=(site other new) tools=(
+        'cp $BAD $f' 'echo $$ >>$f' 'sed -i s/o/x/ $f' 'chmod 640 $f' 'mv $f $f.bak' 'rm $f' ': >$f'
+        'install -m 600 $BAD $f' 'rsync -I $BAD $f' 'cp $f t; sed -i s/o/x/ t; mv t $f' 'ln -sf none $f'
+        'echo $$ >t; mv t $f' 'mkdir -p d; cp -p $BAD d/$f' 'echo $$ | tee site $f' 'touch $f'
+        'tar -cC ${BAD%/*} bad | tar -x' 'vim -u NONE -i NONE -Nes -c "normal Ax" -c wq $f'
+    )
+    follow_late "$D"
+    RANDOM=${QFS_SEED:-1}
+    for round in $(seq "$(rounds_of 25 300)"); do
+        steps=
+        for ((n = RANDOM % 3; n >= 0; n--)); do
+            steps+="f=${names[RANDOM % 3]}; ${tools[RANDOM % ${#tools[@]}]}; "
+        done
+        echo "round $round: $steps"
+        edit "$steps true" </dev/null
+        [ "$(files_of "$D")" != "$(files_of good)" ] || continue
+        before=$(<"$M1/.quorum/revision")
+        if quorumfs rollback "$D" --now --wait; then
+            undone=$((undone + 1))
+        else
+            refused=$((refused + 1))
+            same revision "$(<"$M1/.quorum/revision")" "$before"
+            is_spared
+            quorumfs rollback "$D" "$good"
+        fi
+        is_spared
+    done
+    ((undone > 0 && refused > 0))
+}
