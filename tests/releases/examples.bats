@@ -1,12 +1,13 @@
 #!/usr/bin/env bats
-# Copies of the example scripts of 0.7.0 work with this program, and share their state with today's.
+# Copies of the example scripts of a release work with this program, and share their state with today's.
+# QFS_RELEASE names the release, by default 0.8.0.
 # shellcheck disable=SC2016,SC2153,SC2154
 # bats file_tags=slow
 load ../lib/harness
 load ../lib/recipes
 setup_file() {
     local program
-    program=$("$QFS_LIB/release.sh" 3cb3e58f)
+    program=$("$QFS_LIB/release.sh" "${QFS_RELEASE:-2d7ecfd9}")
     export OLD_EXAMPLES=${program%/fs/quorumfs}/source/examples
     mount_file
 }

@@ -4,7 +4,7 @@
 load ../lib/harness
 setup_file() {
     local commit
-    for commit in ff248f68 c1222c0e 60e9f7e9 3cb3e58f; do # 0.4.1, 0.5.0, 0.6.0 and 0.7.0
+    for commit in ff248f68 c1222c0e 60e9f7e9 3cb3e58f 2d7ecfd9; do # 0.4.1 to 0.8.0
         "$QFS_LIB/release.sh" $commit ||
             fail "release $commit cannot be built: is it in the history of this source?"
     done >"$BATS_FILE_TMPDIR/releases"

@@ -202,6 +202,28 @@ wait_good() { # FOLLOWER publish|rollback
     holds "$1/live/conf" 1
 }
 
+undo_now() { # DELAY|none
+    publish_first mount
+    echo 2 >"$T/app/conf"
+    [ "$1" = none ] || follow root --delay "$1"
+    echo 3 >"$T/app/conf"
+    quorumfs rollback "$T/app" --now
+    holds "$T/app/conf" 2
+}
+
+past_through_link() {
+    local good
+    publish_first mount
+    ln -s app "$T/current"
+    good=$(revision)
+    echo 2 >"$T/app/conf"
+    holds <(quorumfs get "$T/current/conf" --at "$good") 1
+    quorumfs diff "$good" "$T/current/conf" | grep -x +2
+    quorumfs log "$T/current/conf" --since $((good - 1)) | grep app/conf
+    quorumfs rollback "$T/current/conf" "$good"
+    holds "$T/app/conf" 1
+}
+
 # A follower of root takes the change, and one of USER refuses it.
 prepare_refusal() { # USER
     publish_first mount
