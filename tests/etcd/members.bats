@@ -13,6 +13,23 @@ teardown() { leave_cluster_test; }
 
 client_urls() { ctl member list | awk -F', ' '{ printf "%s=%s ", $1, $5 }'; }
 
+@test "after etcdctl lock, a flock of that name excludes the other machines again" {
+    local id
+    mkdir -p "$M1/$T"
+    touch "$M1/$T/lock"
+    ctl lock "/$T/lock" -- test -d "$M2/$T/lock"
+    for id in 1 2 3; do wait_until 30 test -f "$QFS_ROOT/m$id/$T/lock"; done
+    run within 30 flock "$M1/$T/lock" flock -nE 9 "$M2/$T/lock" true
+    same 'the second flock' "$status" 9
+}
+
+@test "rollback brings back a key that a client has deleted" {
+    ctl put "/$T/configmaps/colors" blue
+    ctl del "/$T/configmaps/colors"
+    within 30 "$QUORUMFS" rollback "$M2/$T/configmaps/colors"
+    same value "$(ctl get "/$T/configmaps/colors" --print-value-only)" blue
+}
+
 @test "each member lists the URLs of all" {
     for ETCD in "$E1" "$E2" "$E3"; do
         becomes "the URLs" "1=http://$E1 2=http://$E2 3=http://$E3 " client_urls
