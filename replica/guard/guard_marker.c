@@ -84,9 +84,9 @@ static unsigned entries_to_keep(const struct guard *g)
     for (uint64_t index = entries_last(&g->log); index > g->log.offset; index--, n++) {
         uint64_t for_others = 0;
 
-        if (index > present_have)
+        if (index >= present_have) /* the term of a member's last entry is sent with the next */
             for_others = g->keep_bytes;
-        else if (index >= all_have) /* the term of a member's last entry is sent with the next */
+        else if (index >= all_have)
             for_others = g->away_bytes;
         bytes += guard_entry_at(g, index)->buf.len;
         if (bytes > always && bytes > for_others)

@@ -589,6 +589,31 @@ static bool entries_follow_an_earlier_marker(void)
     return streamed_after(4) == 1;
 }
 
+static bool refuse_sync(void *data, uint64_t index, uint64_t term)
+{
+    (void)data, (void)index, (void)term;
+    return false;
+}
+
+/* Member 2 has entry 4, whose term is sent with entry 5. The simulator's hook would choose its own number of entries. */
+static bool markers_keep_the_last_entry_of_a_follower(void)
+{
+    enum { LACKED = 30 };
+
+    begin(1, 3, 1, (uint64_t[]){1, 1}, 2);
+    become_leader(2);
+    receive_result(2, 0, 4);
+    for (unsigned i = 0; i < LACKED; i++)
+        propose(8);
+    m->guard->hooks.sync = refuse_sync;
+    m->guard->marker_bytes = 8;
+    m->guard->keep_bytes = 1 << 20;
+    m->guard->away_bytes = 0;
+    receive_result(3, 0, 4 + LACKED);
+    run(60 * MS);
+    return m->guard->trailing == LACKED + 1;
+}
+
 static uint64_t wanted_index; /* of the database */
 
 static void note_install(void *data, raft_id leader, const struct raft_install_snapshot *snapshot)
@@ -1007,6 +1032,7 @@ static const struct {
     {"a_member_that_fetches_gets_one_marker", 0, a_member_that_fetches_gets_one_marker},
     {"a_member_that_fetches_gets_no_entries", 0, a_member_that_fetches_gets_no_entries},
     {"entries_follow_an_earlier_marker", 0, entries_follow_an_earlier_marker},
+    {"markers_keep_the_last_entry_of_a_follower", 0, markers_keep_the_last_entry_of_a_follower},
     {"only_a_new_term_outdates_a_fetch", 0, only_a_new_term_outdates_a_fetch},
     {"a_new_copy_gets_the_last_marker", 0, a_new_copy_gets_the_last_marker},
     {"an_old_copy_gets_the_first_marker", 0, an_old_copy_gets_the_first_marker},
