@@ -6,7 +6,8 @@
 #include <stdint.h>
 
 enum { PER_OCTAVE = 64, BUCKETS = PER_OCTAVE * 40, VALUE_BYTES = 256, WARM_UP_MS = 200 };
-enum { PAUSE_SECONDS = 1 }; /* before each put of the case `pause` */
+enum { PAUSE_SECONDS = 1 };        /* before each put of the cases `pause` and `pause6k` */
+enum { LARGE_VALUE_BYTES = 6000 }; /* of `pause6k`: more than a block of the log */
 
 struct times {
     uint64_t buckets[BUCKETS]; /* how many operations took that long, in steps of 1.6 % */

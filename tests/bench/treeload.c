@@ -2,6 +2,7 @@
  *
  *   own     each client overwrites a file of its own: open(O_TRUNC), write 256 bytes, close
  *   pause   the same, each time after a pause of a second
+ *   pause6k the same with 6,000 bytes
  *   kept    as own, on a descriptor that stays open: pwrite, fdatasync
  *   get     open, read, close of a file DEPTH directories down, drawn from FILES
  *   floor   append 256 bytes and fdatasync to a file (on the disk itself: what a commit cannot beat)
@@ -50,14 +51,15 @@ struct load { /* what one client does */
 };
 
 static struct shared *shared;
+static size_t value_bytes = VALUE_BYTES;
 
 /* ---- Operations --------------------------------------------------------------------------------------------------------------- */
 
 static const char *value_of(uint64_t seq)
 {
-    static char value[VALUE_BYTES];
+    static char value[LARGE_VALUE_BYTES];
 
-    memset(value, 'v', sizeof value);
+    memset(value, 'v', value_bytes);
     snprintf(value, 17, "%016" PRIx64, seq);
     return value;
 }
@@ -78,7 +80,7 @@ static int put(struct load *l, int flags)
 
     if (fd < 0)
         return -1;
-    failed = write(fd, value_of(l->seq), VALUE_BYTES) != VALUE_BYTES;
+    failed = write(fd, value_of(l->seq), value_bytes) != (ssize_t)value_bytes;
     return close(fd) || failed ? -1 : 0;
 }
 
@@ -260,7 +262,7 @@ static const struct {
 } cases[] = {{"own", op_own},       {"kept", op_kept},     {"get", op_get}, {"floor", op_floor},
              {"create", op_create}, {"unlink", op_unlink}, {"txn", op_txn}, {"import", op_import},
              {"lock", op_lock},     {"lockc", op_lockc},   {"grant", op_grant}, {"renew", op_renew},
-             {"pause", op_pause}};
+             {"pause", op_pause},   {"pause6k", op_pause}};
 enum { N_CASES = sizeof cases / sizeof *cases };
 
 /* Files 0 to FILES - 1, each written once, by all clients together. */
@@ -374,8 +376,10 @@ int main(int argc, char **argv)
     }
     while (i < N_CASES && strcmp(cases[i].name, which))
         i++;
+    if (!strcmp(which, "pause6k"))
+        value_bytes = LARGE_VALUE_BYTES;
     if (optind + 1 != argc || (i == N_CASES && strcmp(which, "fill")) || plan.clients < 1 || plan.clients >= CLIENTS_MAX || plan.files < 1) {
-        fprintf(stderr, "usage: treeload own|pause|kept|get|floor|create|unlink|txn|fill [-n CLIENTS] [-d SECONDS] [-k FILES] [-l DEPTH] [-t FILES] "
+        fprintf(stderr, "usage: treeload own|pause|pause6k|kept|get|floor|create|unlink|txn|fill [-n CLIENTS] [-d SECONDS] [-k FILES] [-l DEPTH] [-t FILES] "
                         "[-N NAME] DIR\n");
         return 2;
     }

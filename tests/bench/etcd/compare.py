@@ -104,10 +104,12 @@ def zone_cases(on_follower: bool) -> list[Case]:
         return Case(name, load, list(rows), 3, files, directory, on_follower, length)
 
     pause = Row("a put after a pause, p50", "p50", 1.0), flushes, replace(written, goal=1.2)
+    large = Row("a put of 6 KB after a pause, p50", "p50", 0.85)
     own = Row("64 writers of own files, rate", "rate", 1.5)
     new = Row("64 writers of new files, rate", "rate", 0.74 if on_follower else 0.84)
     return [
         case("mount-pause", "pause -k 1", "pause", *pause, length=8),
+        case("mount-pause6k", "pause6k -k 1", "pause6k", large, flushes, length=8),
         case("pause", "pause -k 1", "", pause[0], length=4),
         case("mount-put", "put -k 1", "own", Row("one writer, p50", "p50"), length=1),
         case("mount-put64", "put -n 64 -c 64 -k 64", "own -n 64", own, flushes, written),

@@ -16,6 +16,7 @@ static const char USAGE[] =
     "  put        puts the keys in turn\n"
     "  txn        the same, 100 in a transaction\n"
     "  pause      one put at a time, each after a pause of a second\n"
+    "  pause6k    the same with 6,000 bytes\n"
     "  get        reads one of the keys, linearizably\n"
     "  range      reads all of them\n"
     "  keepalive  each client renews a lease of its own\n"
@@ -42,6 +43,7 @@ static struct {
     int clients, connections, keys;
     double seconds;
 } options = {.prefix = "/bench/", .clients = 1, .connections = 1, .keys = 10000, .seconds = 2};
+static size_t value_bytes = VALUE_BYTES;
 
 static struct client clients[CLIENTS_MAX];
 static void (*make_request)(struct client *client, struct buf *request);
@@ -62,13 +64,13 @@ static void put_key(struct buf *request, uint64_t number)
 
 static void make_put(struct client *client, struct buf *request)
 {
-    char value[VALUE_BYTES];
+    char value[LARGE_VALUE_BYTES];
 
     (void)client;
-    memset(value, 'v', sizeof value);
+    memset(value, 'v', value_bytes);
     snprintf(value, 17, "%016" PRIx64, n_puts);
     put_key(request, n_puts++);
-    put_bytes(request, 2, value, sizeof value);
+    put_bytes(request, 2, value, value_bytes);
 }
 
 static void make_txn(struct client *client, struct buf *request)
@@ -243,6 +245,12 @@ static void put_after_pause(void)
     times_add(&times, now_ns() - clients[0].sent_ns, false);
 }
 
+static void put_large_after_pause(void)
+{
+    value_bytes = LARGE_VALUE_BYTES;
+    put_after_pause();
+}
+
 static void fill(void)
 {
     if (options.keys < options.clients)
@@ -312,6 +320,8 @@ static void run(const char *name)
         start_keepalives();
     else if (!strcmp(name, "pause"))
         step = put_after_pause;
+    else if (!strcmp(name, "pause6k"))
+        step = put_large_after_pause;
     else if (watches)
         start_watches();
     else
