@@ -103,6 +103,19 @@ size_during() { # size_during FD COMMAND...: A calls fstat
     same facts "$(<"$S/facts")" "$before"
 }
 
+@test "opening and syncing a directory lists nothing, and the first read lists what is there then" {
+    A open 4 . rD
+    A list 4
+    local before=$SAID
+    hold fs.dir.listed
+    A open 5 . rD
+    A fsync 5
+    rm "$HOLD"
+    put "$T/g" 1
+    A list 5
+    same entries "$(said)" $((before + 1))
+}
+
 @test "a listing has a file that the session is making, although its name is committed meanwhile" {
     A open 4 g wc
     A open 5 . rD

@@ -82,7 +82,7 @@ void dir_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 void dir_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi);
 bool dir_is_fresh(const struct fuse_file_info *fi); /* nothing of the listing was read yet */
 int dir_revive(struct fs *fs, struct note *n);      /* after a restart. 0 or QE_NOMEM */
-int dir_entries(const struct note *n, struct buf *out); /* all, as READDIR gives them. QE_STALE: an earlier daemon had them */
+int dir_entries(const struct note *n, struct buf *out); /* all, as READDIR gives them. QE_STALE: an earlier daemon had them, or they cannot be listed */
 
 /* ---- attr.c: attributes ---- */
 
