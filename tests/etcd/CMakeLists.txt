@@ -10,6 +10,7 @@ set(QFS_ETCD_TESTS
     members
     migrate
     remedies
+    restarts
     roles
     rude
     share

@@ -5,6 +5,8 @@ writes HTTP/2's frames itself, since a library would refuse to write most of the
 """
 
 import collections
+import concurrent.futures
+import itertools
 import json
 import os
 import random
@@ -23,6 +25,7 @@ ALARM = "/etcdserverpb.Maintenance/Alarm"
 STATUS = "/etcdserverpb.Maintenance/Status"
 AUTH_STATUS = "/etcdserverpb.Auth/AuthStatus"
 SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot"
+PUT = "/etcdserverpb.KV/Put"
 RANGE = "/etcdserverpb.KV/Range"
 TXN = "/etcdserverpb.KV/Txn"
 WATCH = "/etcdserverpb.Watch/Watch"
@@ -51,8 +54,8 @@ def metric(name: str) -> int:
         return next(int(x.split()[1]) for x in lines if x.startswith(f"quorumfs_etcd_{name} "))
 
 
-def connect() -> socket.socket:
-    host, port = sys.argv[2].split(":")
+def connect(address: str = sys.argv[2]) -> socket.socket:
+    host, port = address.split(":")
     return socket.create_connection((host, int(port)), PATIENCE)
 
 
@@ -83,8 +86,8 @@ def rest_of(sock: socket.socket) -> bytes:
 
 
 class Http2:
-    def __init__(self, window: int = 2**31 - 1) -> None:
-        self.sock = connect()
+    def __init__(self, window: int = 2**31 - 1, address: str = sys.argv[2]) -> None:
+        self.sock = connect(address)
         self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.input = self.sock.makefile("rb")
         self.decoder = hpack.Decoder()
@@ -498,6 +501,27 @@ def set_lease() -> None:
     os.seteuid(int(sys.argv[3]))
     client = Http2()
     print(client.outcome(client.send("/quorumfs.Move/SetLease", message(b"\x08\x4d\x10\xd0\x0f"))))
+
+
+def write_until_stop(number: int) -> None:
+    address, client = sys.argv[2 + number % 2], None
+    for count in itertools.takewhile(lambda _: not os.path.exists(sys.argv[4]), itertools.count()):
+        key = f"/w/{number}.{count}"
+        try:
+            client = client or Http2(address=address)
+            is_done = client.outcome(client.send(PUT, message(delimited(1, key.encode())))) == "0"
+        except (OSError, SystemExit):  # the connection has ended
+            is_done = False
+        os.write(1, f"{'ok' if is_done else 'failed'} {address} {key}\n".encode())
+        if not is_done:
+            client = None
+            time.sleep(0.05)
+
+
+def writers() -> None:
+    """Eight clients print how each put ends. ARGUMENTS: another member, and a file that stops them."""
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        list(pool.map(write_until_stop, range(8)))
 
 
 globals()[sys.argv[1]]()

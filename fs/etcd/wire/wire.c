@@ -78,13 +78,38 @@ void wire_review(struct api_wire *wire)
     each_conn(wire, review);
 }
 
+static void abort_for_stop(struct rpc_call *call)
+{
+    call_abort(call, RPC_UNAVAILABLE, call_may_have_written(call) ? TEXT_TIMED_OUT : TEXT_STOPPED);
+}
+
+static void abort_calls(struct wire_conn *conn)
+{
+    struct rpc_call *call;
+
+    DL_FOREACH(conn->calls, call)
+        abort_for_stop(call);
+}
+
+/* A queue of long reads or of logins must not prolong the stop. */
+static void stop_deadline_passed(struct api_timer *timer)
+{
+    each_conn(API_OWNER(timer, struct api_wire, stop_deadline), abort_calls);
+}
+
+/* Only methods that may wait for ever, as for a lock, need the callback `canceled`. */
+static bool ends_by_itself(const struct rpc_call *call)
+{
+    return call_may_have_written(call) && !call->method->canceled;
+}
+
 static void end_calls(struct wire_conn *conn)
 {
     struct rpc_call *call;
 
     DL_FOREACH(conn->calls, call)
-        call_abort(call, RPC_UNAVAILABLE,
-                   call_may_have_written(call) ? TEXT_TIMED_OUT : TEXT_STOPPED);
+        if (!ends_by_itself(call))
+            abort_for_stop(call);
     if (conn->protocol && conn->protocol->goodbye && !conn->dead)
         conn->protocol->goodbye(conn);
 }
@@ -94,12 +119,15 @@ void wire_end_calls(struct api_wire *wire)
     wire_stop_listening(wire);
     wire->closing = true;
     each_conn(wire, end_calls);
+    wire->stop_deadline.fire = stop_deadline_passed;
+    api_timer_start(wire->server->loop, &wire->stop_deadline, wire->server->opt->timeout_ms);
     wire_attend(wire);
 }
 
 void wire_hang_up(struct api_wire *wire)
 {
     assert(wire->closing && wire_idle(wire));
+    api_timer_stop(wire->server->loop, &wire->stop_deadline);
     while (wire_has_work(wire)) { /* nothing is read any more, so this ends */
         wire_attend(wire);
         wire_flush(wire);

@@ -25,7 +25,8 @@ void wire_stats(const struct api_wire *wire, struct api_stats *out);
 /* Appends the metric that counts how the calls of each method have ended. */
 void wire_series(const struct api_wire *wire, struct buf *out);
 
-/* Stops listening, ends all calls, and tells their services. New calls are refused. */
+/* Stops listening, and refuses new calls. Ends the others, except those that will be answered soon.
+ */
 void wire_end_calls(struct api_wire *wire);
 /* Whether no service has a call. */
 bool wire_idle(const struct api_wire *wire);

@@ -167,6 +167,7 @@ struct api_wire {
     size_t request_bytes, unsent;
     struct api_stats stats;
     struct api_timer tick;
+    struct api_timer stop_deadline; /* for the calls that had begun at the stop */
     int64_t swept_ns;
     uint64_t turn;
     bool closing;
