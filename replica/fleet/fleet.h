@@ -112,8 +112,9 @@ struct fleet_reader {
 };
 
 struct fleet {
-    bool told_foreign; /* the log has said that a member belongs to another cluster */
-    int64_t note_ns;   /* when to call blank_note again; 0: it has worked */
+    bool told_foreign;     /* the log has said that a member belongs to another cluster */
+    int64_t unresolved_ns; /* when it has last said that a name does not resolve; 0: never */
+    int64_t note_ns;       /* when to call blank_note again; 0: it has worked */
     bool open;
     struct relay relay;
     struct relay_link *links; /* owned */
@@ -161,6 +162,7 @@ void sockets_send(void *data, struct relay_link *l, const Qfs__PeerMessage *m, c
 size_t sockets_queued(void *data, struct relay_link *l);
 void sockets_close(void *data, struct relay_link *l);
 struct relay_link *sockets_connect(void *data, const struct relay_peer *to);
+int64_t sockets_extend(void *data, struct relay_link *l, int64_t limit_ms);
 void sockets_address(void *data, struct relay_link *l, char *out, size_t size);
 
 void sockets_tick(struct replica *r, int64_t now_ns);

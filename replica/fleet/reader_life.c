@@ -133,7 +133,8 @@ static void note_way(struct replica *r, int64_t now_ns)
 
     if (r->up->leader(r))
         reader->way_ns = now_ns;
-    if (!atomic_load(&r->submit.leaderless)) /* a reader that is astray goes on hearing of a leader */
+    if (!atomic_load(
+            &r->submit.leaderless)) /* a reader that is astray goes on hearing of a leader */
         atomic_store(&r->submit.leader_heard_ns, reader->way_ns);
     atomic_store(&r->submit.leaderless, astray || now_ns - reader->way_ns > patience);
     atomic_store(&r->diverged, astray);

@@ -10,6 +10,7 @@
 
 #include "replica/fleet/fleet.h"
 #include "replica/member.h"
+#include "replica/net/address.h"
 #include "replica/net/versions.h"
 #include "store/base/clock.h"
 #include "store/base/log.h"
@@ -17,6 +18,7 @@
 #include "store/base/units.h"
 
 static const int64_t JUDGE_EVERY_NS = 60 * SECOND; /* certificates end */
+static const int64_t LOG_UNRESOLVED_EVERY_NS = 600 * SECOND;
 
 struct relay_link {
     struct relay_link *next, *prev;
@@ -123,6 +125,16 @@ void sockets_close(void *data, struct relay_link *l)
     link_close(l->link, free, l);
 }
 
+static void log_unresolved(struct fleet *f)
+{
+    const int64_t now_ns = clock_boottime_ns();
+
+    if (f->unresolved_ns && now_ns - f->unresolved_ns < LOG_UNRESOLVED_EVERY_NS)
+        return;
+    f->unresolved_ns = now_ns;
+    log_warn("relay", "%s", f->said);
+}
+
 /* What the other side has said goes to logs and terminals. */
 static void note_failure(const struct relay_link *l, const char *why)
 {
@@ -143,6 +155,8 @@ static void note_failure(const struct relay_link *l, const char *why)
             f->said);
     else if (is_foreign && !f->told_foreign)
         log_warn("relay", "%s", f->said);
+    else if (strstr(why, ADDRESS_UNRESOLVED))
+        log_unresolved(f);
     f->told_foreign = f->told_foreign || is_foreign;
 }
 
@@ -361,6 +375,19 @@ struct relay_link *sockets_connect(void *data, const struct relay_peer *to)
     link_prefer_ip4(l->link);
     DL_APPEND(r->fleet.links, l);
     return l;
+}
+
+int64_t sockets_extend(void *data, struct relay_link *l, int64_t limit_ms)
+{
+    const struct replica *r = data;
+    const struct wire *wire = link_wire(l->link);
+    const int64_t left_ms = wire_time_left_ms(wire, limit_ms);
+
+    if (wire_is_resolving(wire))
+        note_failure(l, ADDRESS_RESOLVER_IS_SLOW);
+    else if (left_ms <= 0 && strstr(r->fleet.said, ADDRESS_RESOLVER_IS_SLOW))
+        note_failure(l, "nobody answers there");
+    return left_ms;
 }
 
 void sockets_accept(void *data, struct link *link, uint32_t id)

@@ -307,7 +307,7 @@ static void look_cb(uv_timer_t *timer)
         j->heard_ns = now;
     if (j->again_ns && now > j->again_ns)
         ask_for_copy(j);
-    if (now - j->heard_ns > silence_ms() * MS)
+    if (now - j->heard_ns > silence_ms() * MS && wire_time_left_ms(link_wire(j->link), silence_ms()) <= 0)
         end(j, QE_TIMEDOUT, "it does not answer", NULL);
 }
 

@@ -102,7 +102,8 @@ int replica_own_address(const char *other, const char *listen, char *out, size_t
         sleep(1);
     }
     if (rv || err) {
-        buf_printf(why, "cannot find out from which address this machine reaches \"%s\": %s; check that address and the network", other, rv ? gai_strerror(rv) : strerror(err));
+        buf_printf(why, "cannot find out from which address this machine reaches \"%s\": %s%s; check that address and the network", other,
+                   rv ? ADDRESS_UNRESOLVED ": " : "", rv ? gai_strerror(rv) : strerror(err));
         return QE_INVAL;
     }
     address_set_port(&own, (unsigned)atoi(at.port));

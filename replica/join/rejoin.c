@@ -57,7 +57,13 @@ static void on_down(void *data, const char *text)
 
 static void on_timeout(uv_timer_t *timer)
 {
-    on_down(timer->data, "it does not answer");
+    struct probe *p = timer->data;
+    const int64_t left_ms = wire_time_left_ms(link_wire(p->link), ANSWER_MS);
+
+    if (left_ms > 0)
+        uv_timer_start(timer, on_timeout, (uint64_t)left_ms, 0);
+    else
+        on_down(p, "it does not answer");
 }
 
 static void greet(struct probe *p)

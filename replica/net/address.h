@@ -6,6 +6,10 @@
 #include <stddef.h>
 #include <sys/socket.h>
 
+/* How messages about another machine name a fault of the resolver. */
+#define ADDRESS_UNRESOLVED "its name does not resolve"
+#define ADDRESS_RESOLVER_IS_SLOW ADDRESS_UNRESOLVED " yet: the name server is slow or silent"
+
 struct address {
     char host[256]; /* without brackets */
     char port[6];

@@ -48,6 +48,7 @@ struct peer { /* our connection to one member */
     bool was_up;                      /* since it was last found to be gone */
     enum peer_refusal refusal;        /* the last answer to our hello */
     char said[160];                   /* the last complaint that was logged; "" while all is well */
+    bool told_of_resolver;            /* that it is slow; once until all is well, or each attempt would log two lines */
     struct waiting waiting[PEER_WAITING_MAX];
     unsigned n_waiting;
     int64_t round_trip_ns;

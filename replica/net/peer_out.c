@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "replica/net/address.h"
 #include "replica/net/peer_internal.h"
 #include "store/base/clock.h"
 #include "store/base/err.h"
@@ -157,6 +158,7 @@ static void be_welcome(struct peer *peer)
     peer->refusal = PEER_WELCOME;
     peer->deadline_ms = peer__now_ms(p) + PEER_PING_MS;
     peer->said[0] = '\0';
+    peer->told_of_resolver = false;
     peer->was_up = true;
     wire_set_timeout(link_wire(peer->link), PEER_UNACKNOWLEDGED_MS);
     log_info("peer", "connected to member %" PRIu32 " at \"%s\"", peer->id, peer->address);
@@ -248,6 +250,22 @@ static void ping(struct peer *peer)
     peer_send(peer->peers, peer->id, MESSAGE(PING, ping, &body), NULL, 0); /* the next one will tell as well */
 }
 
+static void look_at_attempt(struct peer *peer)
+{
+    const struct wire *wire = link_wire(peer->link);
+    const int64_t left_ms = wire_time_left_ms(wire, PEER_GREETING_MS);
+
+    if (left_ms <= 0) {
+        lose(peer, "nobody answers there");
+        return;
+    }
+    peer->deadline_ms = peer__now_ms(peer->peers) + left_ms;
+    if (wire_is_resolving(wire) && !peer->told_of_resolver) {
+        peer->told_of_resolver = true;
+        say(peer, ADDRESS_RESOLVER_IS_SLOW);
+    }
+}
+
 void peer__timeout(struct peer *peer)
 {
     switch (peer->phase) {
@@ -255,7 +273,7 @@ void peer__timeout(struct peer *peer)
         begin(peer);
         break;
     case PEER_CONNECTING:
-        lose(peer, "nobody answers there");
+        look_at_attempt(peer);
         break;
     case PEER_GREETING:
         lose(peer, "it does not answer the handshake");

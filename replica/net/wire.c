@@ -32,6 +32,7 @@ struct wire {
     bool open;                     /* `tcp` is a handle that must be closed */
     uv_getaddrinfo_t lookup;
     bool looking;                  /* `lookup` is under way */
+    uint64_t resolved_ms;          /* by uv_now: when the addresses were known */
     uv_connect_t connecting;
     struct sockaddr_storage addresses[ADDRESSES_MAX + 1]; /* the first silent one comes again at the end */
     unsigned n_addresses, next;    /* of these; the next to try */
@@ -359,6 +360,16 @@ size_t wire_queued(const struct wire *c)
     return c->is_up && c->open ? uv_stream_get_write_queue_size((const uv_stream_t *)&c->tcp) : 0;
 }
 
+bool wire_is_resolving(const struct wire *c)
+{
+    return c->looking;
+}
+
+int64_t wire_time_left_ms(const struct wire *c, int64_t limit_ms)
+{
+    return c->looking ? limit_ms : limit_ms - (int64_t)(uv_now(c->loop) - c->resolved_ms);
+}
+
 bool wire_was_made(const struct wire *c)
 {
     return c->was_made;
@@ -487,6 +498,7 @@ static void lookup_cb(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
     struct wire *c = req->data;
 
     c->looking = false;
+    c->resolved_ms = uv_now(c->loop);
     take_addresses(c, list);
     uv_freeaddrinfo(list);
     if (c->closing) {
@@ -494,7 +506,7 @@ static void lookup_cb(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
         return;
     }
     if (status)
-        snprintf(c->error, sizeof c->error, "%s", uv_strerror(status));
+        snprintf(c->error, sizeof c->error, ADDRESS_UNRESOLVED ": %s", uv_strerror(status));
     try_next(c);
 }
 
@@ -503,6 +515,7 @@ static void lookup_cb(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
 static int begin_literal(struct wire *c)
 {
     c->n_addresses = 1;
+    c->resolved_ms = uv_now(c->loop);
     if (open_tcp(c))
         return QE_NOMEM;
     uv_close((uv_handle_t *)&c->tcp, tcp_closed_cb);

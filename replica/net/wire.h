@@ -29,6 +29,10 @@ struct wire_hooks {
  * without `insecure`, only to loopback addresses. The outcome comes through the hooks, later. QE_INVAL,
  * QE_NOMEM. */
 int wire_connect(uv_loop_t *loop, const char *address, bool insecure, const struct tls_side *side, const struct wire_hooks *hooks, struct wire **out);
+/* What is left of a caller's time limit for an attempt; 0 or less: it has passed. The time begins when the resolver has
+ * answered, which has timeouts of its own. Otherwise one silent name server would fail every attempt. */
+int64_t wire_time_left_ms(const struct wire *c, int64_t limit_ms);
+bool wire_is_resolving(const struct wire *c);
 
 struct wire_write { /* the caller's, at a fixed address until `cb` */
     uv_write_t req;

@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/utsname.h>
@@ -77,6 +78,21 @@ static struct standing_member *find_or_add(struct standing *s, uint32_t id)
     return &s->members[s->n++];
 }
 
+/* A member that has just joined has no configuration yet. Its status has to say why it reaches nobody. */
+static void add_members_of_table(struct replica *r)
+{
+    struct member_row *rows;
+    size_t n;
+    int64_t next;
+
+    if (member_table_copy(&r->members, &rows, &n, &next))
+        return; /* the next period tries again */
+    for (size_t i = 0; i < n; i++)
+        if (rows[i].id != r->id.member_id)
+            find_or_add(&r->standing, rows[i].id);
+    free(rows);
+}
+
 /* Who is not in the configuration any more is forgotten once it is silent. */
 static void take_configuration(struct replica *r, int64_t now_ns)
 {
@@ -98,6 +114,8 @@ static void take_configuration(struct replica *r, int64_t now_ns)
         if (s->members[i].role >= 0 || now_ns - s->members[i].heard_ns < STANDING_SILENT_MS * MS)
             s->members[kept++] = s->members[i];
     s->n = kept;
+    if (n == 0)
+        add_members_of_table(r);
 }
 
 static void take_connections(struct replica *r)

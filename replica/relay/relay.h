@@ -91,6 +91,9 @@ struct relay_host {
     size_t (*others)(void *data, struct relay_peer *out, size_t max);
     /* relay_connected or relay_closed follows. NULL: that one cannot be the parent. */
     struct relay_link *(*connect)(void *data, const struct relay_peer *to);
+    /* `limit_ms` have passed since `connect`. Returns how much longer the attempt may take, because
+     * the resolver's time does not count. May be NULL. */
+    int64_t (*extend)(void *data, struct relay_link *link, int64_t limit_ms);
     void (*address)(void *data, struct relay_link *link, char *out, size_t size); /* our own */
     bool (*can_take)(void *data);
     /* Checks the entries, keeps them for children and has them applied. QE_CORRUPT: one is damaged.

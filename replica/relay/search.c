@@ -238,6 +238,8 @@ void relay__search(struct relay *n)
         s->until_ms = now + (reason == RELAY_LOST ? first_pause_ms(n) : 0);
         s->lagged_ms = reason == RELAY_LAGS ? now : s->lagged_ms;
     }
+    if (s->link && now >= s->until_ms && n->host->extend)
+        s->until_ms = now + n->host->extend(n->data, s->link, ATTEMPT_MS);
     if (reason == RELAY_CONTENT || now < s->until_ms)
         return;
     if (s->link)

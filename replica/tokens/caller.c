@@ -124,8 +124,10 @@ static int dial(struct token_caller *c, const char *address, bool is_lasting, st
         address_parse(address, &a) ? EAI_NONAME : getaddrinfo(a.host, a.port, &hints, &list);
     int error = 0;
 
-    if (rv)
+    if (rv) {
+        buf_printf(why, ADDRESS_UNRESOLVED ": ");
         return caller_fail(c, QE_IO, gai_strerror(rv), why);
+    }
     for (x = list; x; x = x->ai_next)
         n++;
     /* A lasting name may stand for all members, and its first address for one that hangs. */

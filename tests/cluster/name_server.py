@@ -1,0 +1,35 @@
+"""name_server.py READY: two name servers on loopback. It creates the file READY when they listen.
+
+127.0.0.53 never answers. 127.0.0.54 gives 10.77.0.1 for each name, until that file is removed.
+"""
+
+import socket
+import struct
+import sys
+from pathlib import Path
+
+HEADER_BYTES, TYPE_A, FOUND, NO_SUCH_NAME = 12, 1, 0x8180, 0x8183
+RECORD = struct.pack(">HHHIH", 0xC00C, TYPE_A, 1, 0, 4) + socket.inet_aton("10.77.0.1")
+
+
+def answer(query: bytes, is_known: bool) -> bytes:
+    name_end = query.index(0, HEADER_BYTES) + 1
+    has_record = is_known and struct.unpack_from(">H", query, name_end)[0] == TYPE_A
+    header = query[:2] + struct.pack(
+        ">5H", FOUND if is_known else NO_SUCH_NAME, 1, has_record, 0, 0
+    )
+    return header + query[HEADER_BYTES : name_end + 4] + (RECORD if has_record else b"")
+
+
+def main() -> None:
+    ready = Path(sys.argv[1])
+    silent, server = (socket.socket(type=socket.SOCK_DGRAM) for _ in range(2))
+    silent.bind(("127.0.0.53", 53))
+    server.bind(("127.0.0.54", 53))
+    ready.touch()
+    while True:
+        query, client = server.recvfrom(512)
+        server.sendto(answer(query, ready.exists()), client)
+
+
+main()

@@ -1,0 +1,89 @@
+#!/usr/bin/env bats
+# Members have names, and the first of two name servers is silent. So a lookup takes longer than an
+# attempt to connect may. All daemons run on one machine, which has a resolv.conf of its own.
+# bats file_tags=slow
+load ../lib/harness
+load ../lib/netns
+load ../lib/machines
+
+q() { at 1 timeout 120 "$QUORUMFS" "$@"; }
+name_servers() { printf 'nameserver %s\n' "$@" >"$QFS_ROOT/resolv.conf"; }
+silence_first_server() { name_servers 127.0.0.53 127.0.0.54; }
+has_value() { [ "$(at 1 timeout 60 cat "$QFS_ROOT/m$1/f")" = "$2" ]; }
+status_has() { [[ $(q status "$QFS_ROOT/m$1") == *"$2"* ]]; }
+
+start() { # start NAME [OPTION...]
+    mkdir -p "$QFS_ROOT/m$1"
+    at 1 "$QUORUMFS" mount "$QFS_ROOT/d$1" "$QFS_ROOT/m$1" -f "${@:2}" >"$QFS_ROOT/output$1" 2>&1 3>&- &
+    wait_until 120 at 1 test -e "$QFS_ROOT/m$1/.quorum/status"
+}
+
+stop() { unmount "$QFS_ROOT/m$1" at 1 && wait_until 60 flock -n "$QFS_ROOT/d$1/lock" true; }
+
+setup_file() {
+    export RES_OPTIONS='timeout:4 attempts:1'
+    machines_file 1
+    name_servers 127.0.0.54
+    at 1 mount --bind "$QFS_ROOT/resolv.conf" /etc/resolv.conf
+    nsenter --net="/run/netns/$(netns_name 1)" \
+        python3 -B "$BATS_TEST_DIRNAME/name_server.py" "$QFS_ROOT/names" &>/dev/null 3>&- &
+    export NAME_SERVER=$!
+    wait_until 30 test -e "$QFS_ROOT/names"
+    q init "$QFS_ROOT/d1" --listen 10.77.0.1:7401 --advertise one.test:7401
+    start 1
+    q put "$QFS_ROOT/m1/f" first
+    q invite "$QFS_ROOT/m1" --reader -o "$QFS_ROOT/reader.token"
+    q token create app --read f -o "$QFS_ROOT/access.token" --mount "$QFS_ROOT/m1"
+    q init "$QFS_ROOT/dr" --join-file "$QFS_ROOT/reader.token" --listen 10.77.0.1:7403
+    q init "$QFS_ROOT/d2" --join "$(q invite "$QFS_ROOT/m1")" --listen 10.77.0.1:7402 --advertise two.test:7402
+}
+
+teardown_file() {
+    stop 1
+    kill "$NAME_SERVER"
+    machines_file_end
+}
+
+teardown() {
+    local name
+    name_servers 127.0.0.54
+    touch "$QFS_ROOT/names"
+    for name in r 2; do
+        ! at 1 test -e "$QFS_ROOT/m$name/.quorum/status" || stop "$name"
+    done
+    [ -n "${BATS_TEST_COMPLETED:-}" ] || tail "$QFS_ROOT"/output*
+}
+
+@test "a slow resolver only delays a reader, and its log says so" {
+    silence_first_server
+    start r
+    wait_until 60 has_value r first
+    grep -q 'the name server is slow or silent' "$QFS_ROOT/outputr"
+}
+
+@test "a slow resolver only delays a join, the check of a joined reader, and a token" {
+    silence_first_server
+    QUORUMFS_TEST_SILENCE_MS=3500 q init "$QFS_ROOT/dnew" --join "$(q invite "$QFS_ROOT/m1" --reader)" --listen 10.77.0.1:7404
+    run q join "$QFS_ROOT/dr" "$QFS_ROOT/reader.token" --replace
+    [[ $status = 0 && $output == *'a reader of this cluster already'* ]] || fail "$output"
+    same value "$(q get f --token-file "$QFS_ROOT/access.token")" first
+}
+
+@test "status, log and commands say when a name does not resolve" {
+    local name text='its name does not resolve'
+    rm "$QFS_ROOT/names"
+    for name in r 2; do
+        start "$name" --timeout 1s
+        wait_until 60 status_has "$name" "$text"
+        grep -q "$text" "$QFS_ROOT/output$name"
+    done
+    fails_with "$text" q get f --token-file "$QFS_ROOT/access.token"
+    fails_with "$text" q init "$QFS_ROOT/dnone" --join-file "$QFS_ROOT/reader.token" --listen 10.77.0.1:7405
+}
+
+@test "a slow resolver only delays members, and their log says so" {
+    silence_first_server
+    start 2
+    wait_until 60 has_value 2 first
+    grep -q 'the name server is slow or silent' "$QFS_ROOT/output2"
+}
