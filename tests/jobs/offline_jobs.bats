@@ -34,6 +34,7 @@ jobs_through_long_cut() { # jobs_through_long_cut VALUE
     A flock 3 x
     unplug 3
     wait_until 60 flock -w 30 "$M1/$T.lock" true
+    write_on 1 "$T/quiet" changed
     [ "$1" != fail ] || wait_until 30 test -s "$OUT/read.3.failed"
     [ "$1" != stale ] || becomes reads stale said_by 3 reads
     plug 3
