@@ -95,19 +95,16 @@ bool offline_was_stale(const struct fs *fs)
 /* ---- The verdict ---- */
 
 /* Our commands resolve their paths in the live tree, and only their name tells them from other
- * programs. A call that changes the tree may hold the lock of a directory, which would stop the
- * reads there. And a stale name could decide its result, as for `rm -f`. */
+ * programs. */
 static enum offline_caller identify_caller(const struct offline *offline,
                                            const struct offline_read *read)
 {
     const pid_t tid = fuse_req_ctx(read->req)->pid;
-    const struct proc_seen call = read->is_of_walk ? proc_see(tid) : (struct proc_seen){0};
+    const enum offline_caller caller = read->classify(read);
     char name[sizeof offline->own_name];
 
-    if (call.kind == PROC_CALL_AWAKE)
-        return OFFLINE_UNKNOWN;
-    if (proc_changes_tree(call))
-        return OFFLINE_WRITER_OR_COMMAND;
+    if (caller != OFFLINE_PROGRAM)
+        return caller;
     proc_comm(tid, name);
     if (!strcmp(name, "quorumfs") || (tid > 0 && !strcmp(name, offline->own_name)))
         return OFFLINE_WRITER_OR_COMMAND;

@@ -19,8 +19,9 @@ struct offline_read {
     fuse_req_t req;
     int64_t since_ns;  /* when the request came */
     fuse_ino_t node;   /* that it is about */
-    bool is_of_walk;   /* a call that changes the tree sends such requests too */
     bool is_of_writer; /* it is about a file that is open for writing */
+    /* Tells a program that reads from a writer. It is asked again after OFFLINE_UNKNOWN. */
+    enum offline_caller (*classify)(const struct offline_read *read);
     void (*resume)(struct offline_read *read, enum offline_verdict verdict); /* has to reply */
 
     /* Private to offline.c; 0 at first. */
