@@ -2,57 +2,9 @@
 # The README's jobs through routine events, with the settings of the shipped unit. A flush takes
 # 10 ms, so that most events meet a close. The result is a table of jobs by events.
 # shellcheck disable=SC2034 # the libraries use these variables
-load ../lib/harness
-load ../lib/cluster
-load ../lib/netns
-load ../lib/linger
-load ../fault/cluster/sick
-load jobs
-
-use_settings_of_unit() {
-    local unit=$BATS_TEST_DIRNAME/../../examples/systemd/quorumfs@.service
-    unset QUORUMFS_TIMEOUT
-    QUORUMFS_LINGER=$(grep -oP '^ExecStart=.*linger=\K\w+' "$unit")
-    export "$(sed -n 's/^Environment=//p' "$unit")"
-}
-
-flushes_take() { for n in 1 2 3; do disk_is "$n" "$1"; done; } # flushes_take MILLISECONDS
-
-setup_file() {
-    PATIENT=()
-    netns_file 4
-    sick_root
-    use_settings_of_unit
-    slow_disks
-    sick_cluster
-    touch "$QFS_ROOT/table"
-}
-
-teardown_file() {
-    print_table >&3
-    for n in 1 2 3; do ! member_runs "$n" || kill "$(on "$n" keeper)"; done
-    BATS_TEST_COMPLETED=1 sick_end
-    netns_file_end
-}
-
-setup() {
-    use_settings_of_unit
-    enter_cluster_test
-    flushes_take 10
-}
-
-teardown() {
-    jobs_kill 1 2 3
-    for n in 1 2 3; do plug "$n"; done
-    leave_cluster_test
-}
+load events
 
 # ---- The events ----
-
-a_follower() { others "$(wait_leader)" | head -1; }
-
-# change_quiet_file N: on another machine than that one.
-change_quiet_file() { wait_until 30 write_on $(($1 % 3 + 1)) "$T/quiet" "$EPOCHREALTIME"; }
 
 # A leader that was a follower within the last two seconds would not meet the case.
 handovers() {
@@ -66,15 +18,9 @@ handovers() {
     done
 }
 
-hold_slow_job() { # hold_slow_job N: it has written, and keeps its file open until OUT/slow goes
-    rm -f "$OUT"/slow.*.open
-    touch "$OUT/slow"
-    wait_until 30 test -e "$OUT/slow.$1.open"
-}
-
 restart_daemon() { # restart_daemon N HUP|KILL
-    [ "$2" = HUP ] || echo >>"$OUT/crash.$1"
-    hold_slow_job "$1"
+    [ "$2" = HUP ] || meets_limits "$1" crash
+    hold_slow_jobs "$1"
     on "$1" away "$2"
     change_quiet_file "$1"
     on "$1" back
@@ -90,13 +36,25 @@ restarts() { # restarts HUP|KILL
     done
 }
 
+# The last one has no majority for its closes when it gets its signal.
+restart_all() {
+    local n pid pids=()
+    for n in 1 2 3; do
+        { nap "$((n - 1))" && on "$n" away HUP && nap 4 && on "$n" back; } 3>&- &
+        pids+=($!)
+    done
+    for pid in "${pids[@]}"; do wait "$pid"; done
+    jobs_go_on
+}
+
 # cuts COUNT SECONDS: of the leader and of a follower, by turns. One close comes when the member knows
 # that it has no leader. Some cuts are a little longer, so that they end just after a retry of TCP.
 cuts() {
     local i n writer
     for ((i = 0; i < $1; i++)); do
         if ((i % 2)); then n=$(a_follower); else n=$(wait_leader); fi
-        hold_slow_job "$n"
+        (($2 < 10)) || meets_limits "$n" outage doubt expired
+        hold_slow_jobs "$n"
         unplug "$n"
         change_quiet_file "$n" 3>&- &
         writer=$!
@@ -146,14 +104,10 @@ cuts() {
 
 # bats test_tags=slow
 @test "the loss of the leader's machine" {
-    local lost processes
+    local lost
     jobs_start
     lost=$(wait_leader)
-    processes=("$(on "$lost" keeper)" "$(on "$lost" daemon_pid)")
-    unplug "$lost"
-    jobs_kill "$lost"
-    kill -STOP "${processes[@]}"
-    kill -9 "${processes[@]}"
+    power_off "$lost"
     mapfile -t MACHINES < <(others "$lost")
     change_quiet_file "$lost"
     wait_until 60 flock -n "$QFS_ROOT/m${MACHINES[0]}/$T/long.$lost" true
@@ -167,6 +121,23 @@ cuts() {
     jobs_start
     cuts "$(rounds_of 2 10)" 3
     jobs_judge 'cut of 3 s'
+    same 'reads' "$(cell read)" ok
+}
+
+# bats test_tags=slow
+@test "a cut of thirty seconds" {
+    jobs_start
+    cuts "$(rounds_of 1 2)" 30
+    jobs_judge 'cut of 30 s'
+    grep -q "commit of \"/$T/abandon.* got a newer content" "$QFS_ROOT"/m?.log
+}
+
+# bats test_tags=slow
+@test "all daemons restart at once" {
+    jobs_start append create
+    flushes_take 60
+    for _ in $(seq "$(rounds_of 2 12)"); do restart_all; done
+    jobs_judge 'all restart at once'
 }
 
 # bats test_tags=slow

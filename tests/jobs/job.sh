@@ -34,6 +34,23 @@ job_slow() {
     } >>"$dir/slow.$me"
 }
 
+# A writer that hangs is given up, and the next machine writes a newer value. .newer lists those files.
+job_abandon() {
+    file=abandon.$me/$round patience=5
+    (
+        exec >"$dir/$file" && echo abandoned || exit 1
+        while pace && [ -e "$out/slow" ]; do : >"$report.open"; done
+        exec >&-
+    ) &
+    while [ $patience -gt 0 ] && pace && kill -0 $! 2>/dev/null; do
+        [ -e "$out/slow" ] || patience=$((patience - 1))
+    done
+    kill $! 2>/dev/null
+    wait $! 2>/dev/null && return
+    pace
+    "$QUORUMFS" put "$QFS_ROOT/m$next/$name/$file" newer && echo "$file" >>"$report.newer"
+}
+
 # value_of NUMBER: sets $value to between one and three lines, each of which names the number.
 value_of() {
     value="<$1>"
@@ -65,6 +82,13 @@ job_read() {
         pace
         [ -e "$dir/value.$next" ] || return 1
     done <"$dir/value.$next"
+}
+
+# Like most programs, a shell takes a directory that it cannot list for an empty one.
+job_wildcard() {
+    pace
+    set -- "$dir"/conf/*.conf
+    { [ $# = 2 ] && [ -e "$1" ]; } || wrong "the files seem to be deleted"
 }
 
 # ---- A watch ----
@@ -142,6 +166,24 @@ job_lock() { under deploy.lock -x sleep 0.05; }
 job_hold() { under "long.$me" -x sh "$0" work "$me" "$name" "$out"; }
 job_work() { pace; }
 job_rival() { pace && under "long.$next" -n true; }
+
+# A Go server holds a lock through the event. The one on the next machine must not lose its own.
+job_server() {
+    if [ "$round" = 1 ]; then
+        "$QFS_ROOT/server" "$report.socket" "$dir/server.$me" flock &
+        trap 'kill $!' EXIT
+        until [ -e "$report.socket" ] && [ -e "$out/server.$next.socket" ]; do pace; done
+    fi
+    sleep 0.5
+    flock -n -E 99 "$dir/server.$next" true
+    case $? in
+    0) ! serves "$next" || wrong "two jobs hold server.$next" ;;
+    99) serves "$me" ;;
+    *) return 1 ;;
+    esac
+}
+
+serves() { curl -fs -m 10 --unix-socket "$out/server.$1.socket" http://localhost/; }
 
 while runs; do
     round=$((round + 1))

@@ -3,8 +3,8 @@
 
 COLUMNS_OF_TABLE=(echo echo+sync read watch lease lock)
 declare -gA JOBS_OF=(
-    [echo]='append create replace slow locked' [echo+sync]=synced [read]=read [watch]=watch
-    [lease]='renew alive register' [lock]='lock hold rival'
+    [echo]='append create replace slow locked' [echo+sync]='synced abandon' [read]='read wildcard'
+    [watch]=watch [lease]='renew alive register' [lock]='lock hold rival server'
 )
 
 # jobs_start [JOB...]: each job has a session of its own, as under cron. Neighbours differ in their shell.
@@ -12,8 +12,8 @@ jobs_start() {
     local n job count=0 shells=(bash dash)
     read -ra JOBS <<<"${*:-${JOBS_OF[*]}}"
     OUT=$QFS_ROOT/out.$T MACHINES=(1 2 3)
-    mkdir "$OUT" "$M1/$T" "$M1/$T"/create.{1,2,3}
-    for n in value.{1,2,3} quiet; do write_on 1 "$T/$n" '<0>'; done
+    mkdir "$OUT" "$M1/$T" "$M1/$T"/{conf,{create,abandon}.{1,2,3}}
+    for n in value.{1,2,3} quiet conf/{a,b}.conf; do write_on 1 "$T/$n" '<0>'; done
     for job in "${JOBS[@]}"; do
         for n in 1 2 3; do
             touch "$OUT/$job.$n".{ok,failed,wrong}
@@ -89,6 +89,14 @@ check_writes() { # check_writes JOB N
     } >>"$OUT/$1.$2.wrong"
 }
 
+check_newer() { # check_newer N
+    local file
+    [ -e "$OUT/abandon.$1.newer" ] || return 0
+    while read -r file; do
+        file_is 1 "$T/$file" newer || echo "a writer that was given up has overwritten $file"
+    done <"$OUT/abandon.$1.newer" >>"$OUT/abandon.$1.wrong"
+}
+
 check_watcher() { # check_watcher N
     local file
     for file in quiet "value.$(($1 % 3 + 1))"; do
@@ -97,10 +105,30 @@ check_watcher() { # check_watcher N
     done
 }
 
-# The one exception: a crash can lose the one plain echo that each job on that machine has under way.
+# The limits that the manual states. An event adds a line to a file when it meets one on machine N:
+#
+#   crash.N     each job may lose the one plain echo that it has under way
+#   outage.N    it has no majority for longer than `timeout`, so a wildcard may match nothing
+#   doubt.N     the same for `session-ttl`, so the one plain echo under a lock may be lost
+#   expired.N   the others have gone on meanwhile, so its leases and locks end
 is_excepted() { # is_excepted COLUMN JOB N
-    [[ $1 = echo && -e $OUT/crash.$3 ]] && ! grep -q doubled "$OUT/$2.$3.wrong" &&
-        (($(grep -c "^$2 on" "$OUT/$2.$3.wrong") <= $(wc -l <"$OUT/crash.$3")))
+    local causes=("$OUT/crash.$3")
+    case $1/$2 in
+    echo/*)
+        [ "$2" != locked ] || causes+=("$OUT/doubt.$3")
+        ! grep -q doubled "$OUT/$2.$3.wrong" &&
+            (($(grep -c "^$2 on" "$OUT/$2.$3.wrong") <= $(cat "${causes[@]}" 2>/dev/null | wc -l)))
+        ;;
+    read/wildcard) [ -e "$OUT/outage.$3" ] ;;
+    lease/*) [ -e "$OUT/expired.$3" ] ;;
+    lock/rival | lock/server) [ -e "$OUT/expired.$(($3 % 3 + 1))" ] ;;
+    *) return 1 ;;
+    esac
+}
+
+meets_limits() { # meets_limits N LIMIT...
+    local limit
+    for limit in "${@:2}"; do echo >>"$OUT/$limit.$1"; done
 }
 
 cell() { # cell COLUMN
@@ -125,6 +153,7 @@ jobs_judge() {
     for job in "${JOBS[@]}"; do
         case $job in
         append | create | slow | locked | synced) for n in 1 2 3; do check_writes "$job" "$n"; done ;;
+        abandon) for n in 1 2 3; do check_newer "$n"; done ;;
         watch) for n in "${MACHINES[@]}"; do check_watcher "$n"; done ;;
         esac
     done
@@ -143,5 +172,5 @@ no_call_has_failed() { # no_call_has_failed N...
 print_table() {
     table_row event "${COLUMNS_OF_TABLE[@]}" rounds
     cat "$QFS_ROOT/table"
-    echo '# errors: a job was told of a failure. exception: a crash lost a plain echo of its own machine.'
+    echo '# errors: a job was told of a failure. exception: a stated limit, see is_excepted in jobs.bash.'
 }

@@ -15,6 +15,8 @@ check() { # check PATTERN COMMAND...: runs the command on the new files that mat
 
 check '\.[ch]$' clang-format --style="file:$here/../../.clang-format" --dry-run -Werror
 check '\.(sh|bash|bats)$' shellcheck --external-sources
+# shellcheck disable=SC2016 # the inner shell expands it
+check '\.go$' sh -c '! gofmt -d "$@" 2>&1 | grep .' sh
 check '\.py$' black --quiet --check --diff --line-length 100
 check '\.py$' pyflakes3
 check '\.py$' mypy --disallow-untyped-defs --follow-imports silent --cache-dir /dev/null
