@@ -64,6 +64,7 @@ RISKS = (
     "cluster/(linear|serializable|leases|locks|resume)-timed",
     "cluster/lockstorm",
     "fault/gray",
+    "services/patch_day-timed",
     "jobs/events",
 )
 

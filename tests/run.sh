@@ -33,7 +33,7 @@ packages_of_ci=(libhttp-parser-dev liblz4-dev linux-libc-dev-arm64-cross linux-l
     etcd-server python3-etcd3 python3-lmdb python3-yaml python3-fusepy
     clang-format clang-tidy shellcheck shfmt black mypy pyflakes3 lintian dpkg-dev file
     man-db groff-base bash-completion make patch systemd libarchive-tools cpio xz-utils
-    qemu-system-x86 xfsprogs btrfs-progs prometheus nginx faketime iptables psmisc
+    qemu-system-x86 xfsprogs btrfs-progs prometheus nginx faketime iptables psmisc mmdebstrap
     golang-go nodejs default-jre-headless ca-certificates-java gawk mawk patchelf)
 if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
     packages_of_ci+=(libfuse2 libraft-dev)
@@ -41,7 +41,7 @@ else
     packages_of_ci+=(libfuse2t64 binutils-gold)
 fi
 packages_of_hunt=(clang libclang-rt-14-dev gcc-aarch64-linux-gnu libc6-dev-arm64-cross
-    apache2 bind9 bind9-utils dnsmasq-base haproxy mmdebstrap buildah podman podman-compose
+    apache2 bind9 bind9-utils dnsmasq-base haproxy buildah podman podman-compose
     netavark aardvark-dns containerd runc containernetworking-plugins openssh-client)
 
 # The earlier releases that tests run. A compiler beside the tests would slow their daemons down.
@@ -190,6 +190,7 @@ ci() {
     build quick
     build asan
     build_releases "${releases_of_ci[@]}"
+    tests/services/container.sh archive >/dev/null
     # By default, a process touches 256 MB of new pages before it reuses freed memory.
     export ASAN_OPTIONS=quarantine_size_mb=16:${ASAN_OPTIONS:-}
     run_tests asan -LE 'slow|long'
@@ -213,6 +214,7 @@ hunt_once() {
     prepare
     build dev
     build_releases "${releases_of_ci[@]}" "${releases_of_hunt[@]}"
+    tests/services/container.sh archive >/dev/null
     exec tests/hunt.py once "$build" "$jobs"
 }
 

@@ -64,7 +64,8 @@ END
     cat >"$QFS_ROOT/path/systemctl" <<'END'
 #!/bin/bash
 unit=${!#} name=${unit#*@}
-export QUORUMFS_UNIT=yes
+# The units of earlier releases lack this variable.
+[ "$(quorumfs --version)" != "$("$QFS_ROOT/bin/quorumfs" --version)" ] || export QUORUMFS_UNIT=yes
 start() { $(sed -n "s|%i|$name|g; s| -f | |; s|^ExecStart=/usr/bin/||p" "$QFS_ROOT/examples/systemd/$1@.service") >/dev/null 2>&1; }
 stop() { kill "-$1" "$(cat "/var/lib/quorumfs/$name/lock")" && flock -w 60 "/var/lib/quorumfs/$name/lock" true; }
 if [[ $* = *quorumfs-join@* ]]; then

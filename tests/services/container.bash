@@ -7,6 +7,7 @@ container_setup() {
     [ -z "$(ip route)" ] || fail "the container's services need a network of their own: use lib/alone.sh"
     cgroups=$(findmnt -n -t cgroup2 -o TARGET | head -n 1)
     [ -w "$cgroups" ] || skip "systemd needs a cgroup2 that can be written"
+    grep -qx VERSION_CODENAME=bookworm /etc/os-release || skip "the container runs only programs of Debian 12"
     archive=$("$BATS_TEST_DIRNAME/container.sh" archive)
     cluster_file 1
     cd "$QFS_ROOT" || return 1
