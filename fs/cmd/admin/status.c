@@ -280,8 +280,8 @@ static const char *why_unread(int error)
     if (error == ENOENT || error == ENOTDIR)
         return "no quorumfs is mounted there";
     if (error == ENOTCONN)
-        return "the process of this mount has died, or has stopped because its member was removed "
-               "or has failed: its log says which";
+        return "the process of this mount has died, was stopped, or has ended because its member "
+               "was removed or has failed: its log says which";
     return error == ESRCH ? client_strerror(error) : strerror(error);
 }
 
