@@ -187,10 +187,10 @@ static bool is_removed(void *data, uint32_t id)
     return id % 7 == 0;
 }
 
-static const struct relay_host host = {send_message, queued,   close_link, first,      next,
-                                       applied,      removes,  is_removed, mail,       ask,
-                                       members,      NULL,     open_link,  address,    can_take,
-                                       take,         answered, moved,      needs_copy, called};
+static const struct relay_host host = {
+    send_message, queued,   close_link, first,    next,  applied,    removes,
+    is_removed,   mail,     ask,        members,  NULL,  open_link,  NULL,
+    address,      can_take, take,       answered, moved, needs_copy, called};
 
 /* ---- Steps ---- */
 
