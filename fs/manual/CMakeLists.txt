@@ -2,13 +2,8 @@
 set(pages
     tree.md:quorumfs.5
     control.md:quorumfs-control.5
-    control-locks.md:quorumfs-control-locks.5
     guide.md:quorumfs.7
     command.md:quorumfs.8
-    command-data.md:quorumfs-data-commands.8
-    command-tree.md:quorumfs-tree-commands.8
-    command-follow.md:quorumfs-follow-commands.8
-    command-token.md:quorumfs-token-commands.8
     etcd.md:quorumfs-etcd.7
     etcd-api.md:quorumfs-etcd-api.7
     settings.md:quorumfs-settings.5
@@ -26,7 +21,6 @@ set(pages
     tokens.md:quorumfs-tokens.7
     follow.md:quorumfs-follow.7
     kubernetes.md:quorumfs-kubernetes.7
-    failures.md:quorumfs-failures.7
     rare.md:quorumfs-rare.7
     releases.md:quorumfs-releases.7
 )
@@ -48,7 +42,22 @@ foreach(source page IN ZIP_LISTS sources outputs)
     string(REGEX MATCH "[0-9]$" section ${page})
     install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${page} DESTINATION ${CMAKE_INSTALL_MANDIR}/man${section})
 endforeach()
-install(FILES mount.fuse.quorumfs.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
+
+# Further names of pages: that of mount's helper, and those that earlier releases have installed.
+function(install_alias alias page)
+    string(REGEX MATCH "[0-9]$" alias_section ${alias})
+    string(REGEX MATCH "[0-9]$" page_section ${page})
+    set(file ${CMAKE_CURRENT_BINARY_DIR}/aliases/${alias})
+    file(WRITE ${file} ".so man${page_section}/${page}\n")
+    install(FILES ${file} DESTINATION ${CMAKE_INSTALL_MANDIR}/man${alias_section})
+endfunction()
+install_alias(mount.fuse.quorumfs.8 quorumfs.8)
+install_alias(quorumfs-control-locks.5 quorumfs-control.5)
+install_alias(quorumfs-data-commands.8 quorumfs.8)
+install_alias(quorumfs-failures.7 quorumfs-troubleshooting.7)
+install_alias(quorumfs-follow-commands.8 quorumfs-follow.7)
+install_alias(quorumfs-token-commands.8 quorumfs-tokens.7)
+install_alias(quorumfs-tree-commands.8 quorumfs.8)
 
 add_custom_target(manual DEPENDS ${outputs})
 add_dependencies(quorumfs manual) # `--target quorumfs` is enough for `cmake --install`

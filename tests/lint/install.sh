@@ -19,6 +19,9 @@ check() {
     while read -r f; do
         [ -e "$at/share/doc/quorumfs/$f" ] || { echo "the installed README links to $f, which is missing"; exit 1; }
     done < <(grep -oP '\]\(\K[^):#]+(?=[)#])' "$at/share/doc/quorumfs/README.md")
+    for f in 5/quorumfs-control-locks.5 7/quorumfs-failures.7 8/quorumfs-{data,follow,token,tree}-commands.8; do
+        [ -f "$at/share/man/$(sed -n 's/^\.so //p' "$at/share/man/man$f")" ] || { echo "the released page man$f leads nowhere"; exit 1; }
+    done
     helper=$at/sbin/mount.fuse.quorumfs
     [ "$(readlink "$helper")" = ../bin/quorumfs ] || { echo "mount.fuse.quorumfs leads to $(readlink "$helper")"; exit 1; }
     [[ $("$helper" --version) == 'quorumfs '[0-9]* ]] || { echo "the installed program does not run"; exit 1; }

@@ -53,7 +53,7 @@ help=$("$quorumfs" help settings)
 mapfile -t words < <(sed -nE '/^Settings of/,$s/^  ([a-z-]+)  +.*/\1/p' <<<"$help")
 has settings.md '^\| [^|]*`' "${words[@]}"
 mapfile -t words < <(sed -nE 's/^    \{\.name = "([^"]+)", \.mode = S_IF.*/\1/p' fs/mount/control/table.c)
-has 'control*.md' '^(\| `|### (.*, )?)' "${words[@]}"
+has control.md '^(\| `|### (.*, )?)' "${words[@]}"
 
 # tables.awk has read the tables as the compiler has: the manual has each usage, option and setting
 # that the program prints. The options that many commands share are described once, by hand.
@@ -63,10 +63,15 @@ entries_of_help() {
         END { print "" }' | grep -vE '^  --(mount |token-file |NAME |via .*QUORUMFS_VIA)'
 }
 without_markup() { tr -d ' `|\\;.'; }
-reference=$(cat fs/manual/{command*,settings}.md | without_markup | tr -d '\n')
+reference=$(cat fs/manual/*.md | without_markup | tr -d '\n')
 mapfile -t topics < <("$quorumfs" help | sed -nE 's/^  ([a-z-]+( [a-z-]+)?) +[A-Z].*/\1/p')
 ((${#topics[@]} > 30)) || complain "found only these commands: ${topics[*]}"
 for topic in "${topics[@]}" settings; do
+    # An older name has only a row, which leads to the command that has its options.
+    if [[ $topic = invite || $topic = remove ]]; then
+        grep -q "^| \`$topic\` | \`member " fs/manual/command.md || complain "command.md lacks the name $topic"
+        continue
+    fi
     read -ra words <<<"$topic"
     entries=$(entries_of_help "${words[@]}" | without_markup)
     while read -r entry; do
