@@ -2,7 +2,19 @@
 
 Whole answers and all events are compared. ETCD and K say where. Nobody else may write meanwhile.
 With `etcd` the server is a real one, which tests the model. The requests then avoid what the manual
-lists under "Small differences".
+lists under "Small differences". These further differences from etcd 3.5 concern only tests:
+
+- LeaseLeases lists leases in the order of their grants, and those of a mount first.
+- The id of a watch that compaction has canceled can be reused at once.
+- A Compact of revision 1 or below 0 succeeds as long as nothing has been compacted.
+- A compare with an unknown operator is refused, and so is a watch with the id -1.
+- A watch from a negative revision is created, and then canceled with compact_revision.
+- A watch that starts at the revision of a Compact has prev_kv even in its first events.
+- A leader that repeats Campaign with a new value gets that change's revision in the header.
+- Of several faults in a request, another one may be reported.
+- A user with roles is denied a range whose end does not come after its first key.
+- A role's second permission for the same range always replaces the first.
+- An error in JSON also has the field "error".
 """
 
 import base64

@@ -1,3 +1,5 @@
+/* The link of a name that is being added or removed dangles during the switch. After a crash at
+ * that moment, it dangles until the follower's next start. */
 #include "fs/cmd/follow/top_links.h"
 
 #include <errno.h>

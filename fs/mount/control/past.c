@@ -5,6 +5,8 @@
  *   - a file REV for each version of the path (store.h says what a version is), or an empty file
  *     REV.deleted where the path was deleted
  *   - a directory for each name below PATH, if PATH is or was a directory
+ * A version hides a name that looks like it, such as a file called 42. A user may enter a directory
+ * here only if that was allowed in every retained revision.
  *
  * A node stands for a path or for a version. A version is read from the store on the FUSE loop,
  * which is quick. A path is looked up by a worker, since it may have been bound to many inodes in

@@ -1,4 +1,7 @@
-/* The map between keys and paths, and between the numbers and the names of leases. */
+/* The map between keys and paths, and between the numbers and the names of leases.
+ *
+ * A part of a key that is too long for a name is split into nested names. A % at the end of a name
+ * says that the part continues in the next one. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
