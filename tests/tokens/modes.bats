@@ -128,6 +128,18 @@ remember_open_key() {
     same files "$(<etc/conf) $(permissions conf key)" '2 33:640 0:600'
 }
 
+@test "a rollback that narrows the mode of a restored original says so, once" {
+    echo original >etc/conf
+    chmod 600 "$tree/conf"
+    preserving
+    rm "$tree/conf"
+    preserving
+    quorumfs rollback "$tree"
+    preserving 2>&1 | grep 'conf" gets the mode 600: its earlier local mode 640'
+    echo 2 >"$tree/conf"
+    same 'the next warning' "$(preserving 2>&1 >/dev/null)" ''
+}
+
 @test "a failed reload puts back a local mode that is wider than the tree's" {
     echo 1 >etc/conf
     chmod 600 "$tree/conf"

@@ -190,7 +190,8 @@ static void warn_if_left_open(struct install *in, const char *path, const struct
 
 /* A remembered mode was chosen for an earlier content, and this one may be a secret. The way back
  * has to give the file the mode that it had. */
-static void narrow(struct install *in, const char *path, struct step *s, struct stat *model)
+static void narrow(struct install *in, const char *path, const struct stat *found, struct step *s,
+                   struct stat *model)
 {
     mode_t allowed = s->wanted.st_mode | (s->wanted.st_mode & S_IRWXO) << 3, excess;
 
@@ -199,7 +200,7 @@ static void narrow(struct install *in, const char *path, struct step *s, struct 
     s->is_narrowed = excess && (!in->is_way_back || preserved_was_narrowed(in, path));
     if (!s->is_narrowed)
         return;
-    if (!S_ISREG(s->found))
+    if (!S_ISREG(s->found) || found->st_mode & excess)
         client_warn("\"%s\" gets the mode %03o: its earlier local mode %03o allows more than the "
                     "tree or --mode does",
                     full_path(in, path), model->st_mode & ~excess & 0777, model->st_mode & 0777);
@@ -223,7 +224,7 @@ static void preserve(struct install *in, const char *path, const struct stat *fo
             return;
         s->model = MODEL_PATH;
         if (record || !S_ISLNK(s->found))
-            narrow(in, path, s, &model);
+            narrow(in, path, found, s, &model);
     }
     warn_if_left_open(in, path, &s->wanted, &model);
     s->wanted.st_mode = compare_plain_mode(model.st_mode);
