@@ -65,6 +65,24 @@ take_first_advice() {
     is_refused "$D"
 }
 
+@test "no command that it prints goes back to the middle of an editor's save" {
+    follow_late "$D"
+    edit 'vim -u NONE -i NONE -nNes -c "set backupskip=" -c "normal Ax" -c wq site; cp $BAD other' </dev/null
+    is_refused "$D"
+    same choices "$(grep -c 'to undo revision' said)" 1
+    take_first_advice
+}
+
+@test "a user who may not ask the followers is told that older changes are delivered" {
+    install -m 755 "$QUORUMFS" "$QFS_ROOT/program"
+    chown -R 1234 "$D"
+    edit 'cp $BAD site'
+    quorumfs rollback "$D" --now
+    edit 'cp $BAD other'
+    setpriv --reuid 1234 --regid 1234 --clear-groups "$QFS_ROOT/program" rollback "$D" --now 2>said
+    grep 'cannot ask all followers' said
+}
+
 @test "the rollback of one file delivers no change of another one" {
     follow_late "$D"
     edit 'cp $BAD site; cp $BAD other'

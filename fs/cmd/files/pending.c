@@ -20,13 +20,37 @@ struct backlog {
     struct patch touched;
     const char *except; /* a path below it that does not count; may be NULL */
     int64_t after, last;
-    int64_t newest; /* of the revisions that were added */
-    size_t n_revisions;
+    int64_t newest;      /* of the revisions that were added */
+    int64_t member, pid; /* of its writer */
+    size_t n_choices;
     struct choice {
         const char *name;
         int64_t before;
+        int64_t last; /* of the further revisions by the same process; 0: none */
     } oldest[CHOICES_MAX];
 };
+
+/* A run of revisions by one process is one choice, because in the middle of an editor's save the
+ * file may be missing. */
+static void add_revision(struct backlog *b, const struct event *e)
+{
+    const bool continues = b->n_choices && e->pid > 0 && e->pid == b->pid && e->member == b->member;
+    struct choice *choice;
+
+    b->newest = e->rev;
+    b->member = e->member;
+    b->pid = e->pid;
+    if (!continues)
+        b->n_choices++;
+    if (b->n_choices > CHOICES_MAX)
+        return;
+    choice = &b->oldest[b->n_choices - 1];
+    if (continues)
+        choice->last = e->rev;
+    else
+        *choice = (struct choice){.name = last_change_name(b->touched.c, e),
+                                  .before = events_revision_before(e)};
+}
 
 static void add_path(struct backlog *b, const struct event *e, const char *path)
 {
@@ -37,13 +61,8 @@ static void add_path(struct backlog *b, const struct event *e, const char *path)
     if (!path || (b->except && path_is_within(path, b->except)) || patch_skips(&b->touched, &one))
         return;
     patch_touch(&b->touched, &one);
-    if (e->rev == b->newest)
-        return;
-    if (b->n_revisions < CHOICES_MAX)
-        b->oldest[b->n_revisions] =
-            (struct choice){last_change_name(b->touched.c, e), events_revision_before(e)};
-    b->n_revisions++;
-    b->newest = e->rev;
+    if (e->rev != b->newest)
+        add_revision(b, e);
 }
 
 /* What came before an earlier --now is on its way already, whatever the last report says. */
@@ -52,7 +71,7 @@ static void add_event(struct backlog *b, const struct event *e)
     if (store_is_hurried(e->author.name[STORE_AUTHOR_MESSAGE])) {
         patch_clear(&b->touched);
         b->after = e->rev;
-        b->n_revisions = 0;
+        b->n_choices = 0;
     } else if (e->rev <= b->last) {
         add_path(b, e, e->path);
         add_path(b, e, e->old_path);
@@ -77,7 +96,7 @@ static int read_backlog(const struct pending_query *q, struct backlog *b)
         status = last_change_differs(&b->touched, b->after, b->last, true, &differs);
     patch_clear(&b->touched);
     if (!differs)
-        b->n_revisions = 0;
+        b->n_choices = 0;
     return status;
 }
 
@@ -100,7 +119,7 @@ static int find_backlog(const struct pending_query *q, const char *path, int64_t
         return status;
     *b = (struct backlog){.touched = common, .after = runs, .last = q->target};
     status = read_backlog(q, b);
-    if (status || b->n_revisions || is_inside)
+    if (status || b->n_choices || is_inside)
         return status;
     common.path = path;
     *b = (struct backlog){.touched = common, .except = q->path, .after = runs, .last = q->head};
@@ -166,15 +185,16 @@ static int refuse(const struct pending_query *q, const struct backlog *b, const 
 {
     struct client *c = q->c;
 
-    for (size_t i = 0; i < b->n_revisions && i < CHOICES_MAX; i++) {
+    for (size_t i = 0; i < b->n_choices && i < CHOICES_MAX; i++) {
         const struct choice *x = &b->oldest[i];
+        const char *rest = x->last ? client_format(c, " up to %" PRId64, x->last) : "";
 
-        client_warn("to undo revision %s too: %s --now", x->name,
+        client_warn("to undo revision %s%s too: %s --now", x->name, rest,
                     endpoint_how_to_undo(c, b->except ? b->touched.path : q->path,
                                          x->before < q->target ? x->before : q->target));
     }
-    if (b->n_revisions > CHOICES_MAX)
-        client_warn("quorumfs log shows %zu more", b->n_revisions - CHOICES_MAX);
+    if (b->n_choices > CHOICES_MAX)
+        client_warn("quorumfs log shows %zu more", b->n_choices - CHOICES_MAX);
     client_warn("to undo only the last change, and deliver the others: %s --now",
                 endpoint_how_to_undo(c, q->path, q->target));
     return client_fail(c,
@@ -188,8 +208,13 @@ static int check_unknown(const struct pending_query *q)
     struct backlog b = {0};
     const int status = find_backlog(q, q->path, q->assumed, &b);
 
-    return status || !b.n_revisions ? status
-                                    : refuse(q, &b, "a follower of unknown state may not have");
+    if (status)
+        return status;
+    if (b.n_choices)
+        return refuse(q, &b, "a follower of unknown state may not have");
+    client_warn(
+        "cannot ask all followers: if one still delays an older change, --now delivers that too");
+    return 0;
 }
 
 int pending_check(const struct pending_query *q)
@@ -209,7 +234,7 @@ int pending_check(const struct pending_query *q)
 
             if (find_backlog(q, path, f->runs, &b))
                 is_known = false;
-            else if (b.n_revisions)
+            else if (b.n_choices)
                 return refuse(q, &b, client_format(q->c, "the follower %s has not", f->name));
             buf_clear(q->c->why);
         }
