@@ -42,7 +42,7 @@ else
 fi
 packages_of_hunt=(clang libclang-rt-14-dev gcc-aarch64-linux-gnu libc6-dev-arm64-cross
     apache2 bind9 bind9-utils dnsmasq-base haproxy buildah podman podman-compose
-    netavark aardvark-dns containerd runc containernetworking-plugins openssh-client)
+    netavark aardvark-dns containerd runc containernetworking-plugins openssh-client secilc)
 
 # The earlier releases that tests run. A compiler beside the tests would slow their daemons down.
 releases_of_ci=(2d7ecfd9 3cb3e58f 60e9f7e9)

@@ -37,3 +37,6 @@ if(TARGET quorumfs)
     qfs_bats_test(examples/keys ${CMAKE_CURRENT_SOURCE_DIR}/keys.bats examples 600 ${QFS_EXAMPLES_ENV})
     qfs_bats_test(examples/import ${CMAKE_CURRENT_SOURCE_DIR}/import.bats examples 600 ${QFS_EXAMPLES_ENV})
 endif()
+
+qfs_uutils_tests(examples untagged manual events history leases locks names recipes three watching)
+qfs_uutils_tests(examples slow leases)

@@ -27,6 +27,14 @@ foreach(kernel 5.10 6.1 6.12 sid)
     endif()
 endforeach()
 
+# Stand-ins for RHEL 9.
+if(NOT QFS_SANITIZE)
+    qfs_guest_test(backport --kernel 5.10 backport.sh)
+    add_test(NAME guest/selinux COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/selinux.sh ${PROJECT_BINARY_DIR})
+    set_tests_properties(guest/selinux PROPERTIES LABELS guest TIMEOUT 3600)
+    qfs_long_tests(guest/backport guest/selinux)
+endif()
+
 # Three guests with the Debian package. They have no libraries of the sanitizers.
 if(NOT QFS_SANITIZE)
     add_test(NAME guest/three COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/three.sh ${PROJECT_BINARY_DIR})

@@ -14,6 +14,7 @@
 #   -u, --user             run the tests, and so the members, as an ordinary user
 #   -t, --timeout SECONDS  for each TEST, by the guest's clock (default: 1200)
 #       --arm64 FOLDER     emulate arm64, with the root disk that arm64_root.sh has made there
+#       --boot OPTIONS     add these to the kernel's command line
 #       --copy FILE        give the guest this file, in /job/files; may be repeated
 #
 #   tests/guest/run.sh -k 5.10 -f append tests/mount/commit.bats
@@ -33,7 +34,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 . "$here/cache.bash"
 
 kernel=6.1 build=$source_tree/build/dev filter='' cpus=1 preempt='' yama=0 user=0 limit=1200
-architecture=amd64 root_folder='' copies=()
+architecture=amd64 root_folder='' copies=() boot_options=''
 declare -A qemu_of=([amd64]=qemu-system-x86_64 [arm64]=qemu-system-aarch64)
 declare -A package_of=([amd64]=qemu-system-x86 [arm64]=qemu-system-arm)
 
@@ -44,7 +45,7 @@ expect() { # expect OPTION VALUE PATTERN WORDS
 }
 
 read_options() {
-    local words long=kernel:,build:,filter:,cpus:,preempt:,yama:,user,timeout:,arm64:,copy:,help
+    local words long=kernel:,build:,filter:,cpus:,preempt:,yama:,user,timeout:,arm64:,boot:,copy:,help
     words=$(getopt -n "$0" -o k:b:f:c:p:y:ut:h -l "$long" -- "$@") || exit 2
     eval "set -- $words"
     while [ "$1" != -- ]; do
@@ -58,6 +59,7 @@ read_options() {
         -y | --yama) expect "$1" "$2" '[0-3]' '0 to 3' && yama=$2 ;;
         -t | --timeout) expect "$1" "$2" '[1-9][0-9]{0,5}' 'a number of seconds' && limit=$2 ;;
         --arm64) architecture=arm64 root_folder=$2 ;;
+        --boot) boot_options=$2 ;;
         --copy) copies+=("$2") ;;
         -u | --user) user=1000 && shift && continue ;;
         -h | --help) usage && exit ;;
@@ -182,7 +184,7 @@ describe_arm64() {
 # Emulation translates code again at each new address, so norandmaps makes programs start faster.
 boot() {
     local line='quiet panic=-1 norandmaps nokaslr mitigations=off cryptomgr.notests'
-    line+=' init_on_alloc=0 nowatchdog audit=0'
+    line+=" init_on_alloc=0 nowatchdog audit=0 $boot_options"
     machine=(-accel tcg -smp "$cpus" -nodefaults -display none -nic none -no-reboot
         -serial "file:$work/console")
     [ "$cpus" != 1 ] || machine+=(-icount 'shift=1,sleep=off')

@@ -107,6 +107,24 @@ function(qfs_bats_test name file label timeout)
     endforeach()
 endfunction()
 
+# qfs_uutils_tests(FOLDER TAG SUBJECT...): those cases of these bats files once more, with the Rust
+# coreutils. The same code runs, so a build without sanitizers is enough.
+function(qfs_uutils_tests folder tag)
+    if(QFS_SANITIZE OR NOT TARGET quorumfs)
+        return()
+    endif()
+    qfs_script_env(env)
+    list(APPEND env QFS_EXAMPLES=${PROJECT_SOURCE_DIR}/examples)
+    set(lib ${PROJECT_SOURCE_DIR}/tests/lib)
+    foreach(subject IN LISTS ARGN)
+        string(REPLACE -untagged "" test ${folder}/${subject}-uutils-${tag})
+        add_test(NAME ${test} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+            COMMAND ${QFS_ALONE} ${lib}/with_uutils.sh ${lib}/tier.sh ${tag} ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.bats)
+        set_tests_properties(${test} PROPERTIES LABELS ${folder} TIMEOUT 1800 SKIP_RETURN_CODE 77 ENVIRONMENT "${env}")
+        qfs_slow_tests(${test})
+    endforeach()
+endfunction()
+
 # qfs_basic_tests(NAME...): tests/run.sh runs them beside the quick tests. Each feature has one.
 function(qfs_basic_tests)
     set_property(TEST ${ARGN} APPEND PROPERTY LABELS basic)

@@ -1,0 +1,17 @@
+#!/bin/bash
+# with_uutils.sh COMMAND...: runs it with the Rust coreutils first on the PATH, as on newer Ubuntus.
+set -euo pipefail
+tools=$(mktemp -d)
+trap 'rm -r "$tools"' EXIT
+chmod 755 "$tools"
+ln -s "$("${0%/*}/userland.sh" uutils)"/bin/* "$tools"
+
+leave_out() { # leave_out TOOL FAULT
+    rm "$tools/$1"
+    echo "# $1 is GNU's, since that of uutils $2"
+}
+
+leave_out env 'lacks --default-signal'
+leave_out date 'refuses %3N, and fractions of a second'
+leave_out sync 'calls no fsync'
+PATH=$tools:$PATH "$@"
