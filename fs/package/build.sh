@@ -1,12 +1,12 @@
 #!/bin/bash
 # build.sh ARCHITECTURE: what release.sh runs in a chroot of Debian 12, at the top of the source.
-# It makes the package and the portable tarball in build/release, from the same object files.
-# The debug symbols of both go to build/release/debug.
+# It makes the packages and the tarballs in build/release, from the same object files.
+# The debug symbols of the portable and the static program go to build/release/debug.
 set -euo pipefail
 architecture=$1 build=build/release options=()
 
 install_packages() {
-    local programs=(dpkg-dev file git bats) libraries
+    local programs=(dpkg-dev file git bats rpm) libraries
     mapfile -t libraries < <(sed -n '/^packages=(/,/)/p' examples/quickstart.sh |
         grep -oE 'lib[a-z0-9-]+-dev')
     libraries+=(libhttp-parser-dev libcmocka-dev)
@@ -30,11 +30,11 @@ if [ "$architecture" = arm64 ]; then
 fi
 install_packages
 rm -rf $build/quorumfs[-_]* $build/debug
-configure -DQFS_PORTABLE=OFF
+configure -DQFS_PORTABLE=OFF -DQFS_STATIC=OFF
 cmake --build $build -j "$(nproc)" --target test_programs
-configure -DQFS_TESTS=OFF
+for static in ON OFF; do
+    configure -DQFS_TESTS=OFF -DQFS_PORTABLE=ON -DQFS_STATIC=$static
+    cmake --build $build -j "$(nproc)" --target tarball
+    fs/package/debug_symbols.sh $build/fs/quorumfs $build/debug
+done
 cmake --build $build -j "$(nproc)" --target package
-fs/package/debug_symbols.sh $build/fs/quorumfs $build/debug
-configure -DQFS_TESTS=OFF -DQFS_PORTABLE=ON
-cmake --build $build -j "$(nproc)" --target tarball
-fs/package/debug_symbols.sh $build/fs/quorumfs $build/debug

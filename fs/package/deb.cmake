@@ -1,4 +1,4 @@
-# What `cpack -G DEB` makes: a package for Debian 12, of what `cmake --install` installs. finish.cmake arranges that as Debian wants it.
+# What `cpack -G DEB` makes: a package of what `cmake --install` installs. finish.cmake arranges that as Debian wants it.
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_CONTACT "quorumfs maintainers <maintainers@quorumfs.invalid>") # .invalid: there is no address
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
@@ -14,6 +14,9 @@ set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "fuse3, libarchive13 (>= 3.6)") # the program loads it by itself, so dpkg-shlibdeps does not see it
 if(NOT QFS_STATIC_RAFT)
     string(APPEND CPACK_DEBIAN_PACKAGE_DEPENDS ", libraft0 (>= ${RAFT_VERSION}), libraft0 (<< ${RAFT_VERSION}.0)")
+endif()
+if(QFS_PORTABLE)
+    set(CPACK_DEBIAN_PACKAGE_DEPENDS fuse3)
 endif()
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "attr, inotify-tools, python3, rsync, sqlite3") # for the examples
 
@@ -33,4 +36,8 @@ endforeach()
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${scripts}/postinst ${scripts}/postrm)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 
+if(QFS_PORTABLE)
+    list(APPEND CPACK_GENERATOR RPM)
+    include(${CMAKE_CURRENT_LIST_DIR}/rpm.cmake)
+endif()
 include(CPack)

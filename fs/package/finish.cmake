@@ -11,7 +11,9 @@ if(CPACK_QFS_STATIC_RAFT)
     file(READ ${CMAKE_CURRENT_LIST_DIR}/copyright-libraft libraft)
     file(APPEND ${doc}/copyright "\n${libraft}")
 endif()
-file(REMOVE ${doc}/LICENSE) # Debian has it already; copyright says where
+if(CPACK_GENERATOR STREQUAL DEB)
+    file(REMOVE ${doc}/LICENSE) # Debian has it already; copyright says where
+endif()
 file(GLOB pages ${usr}/share/man/man*/*)
 execute_process(COMMAND gzip -9n ${pages} ${doc}/changelog COMMAND_ERROR_IS_FATAL ANY)
 # Whatever the umask was, here and when the source was fetched.

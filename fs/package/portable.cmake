@@ -1,5 +1,7 @@
 # The preset `portable`: a program that has Debian's libraries linked in and needs nothing but glibc,
-# and the target `tarball`, which packs it.
+# and the target `tarball`, which packs it. The target `package` then makes a .deb and an .rpm of it.
+set(QFS_GLIBC 2.34)
+set(QFS_PLATFORM linux-${CMAKE_SYSTEM_PROCESSOR})
 
 # qfs_link_in(PREFIX ARCHIVE:PACKAGE...): PkgConfig::PREFIX stands for these archives from now on.
 function(qfs_link_in prefix)
@@ -40,11 +42,18 @@ target_link_libraries(quorumfs PRIVATE qfs_portable)
 set(QFS_LINKED_IN libfuse3-3 libuv1 libsqlite3-0 libssl3 libprotobuf-c1 libxxhash0 libinih1 libjson-c5 libarchive13
     libnghttp2-14 libhttp-parser2.9 libcrypt1)
 
+if(QFS_STATIC)
+    include(${CMAKE_CURRENT_LIST_DIR}/static.cmake)
+endif()
+execute_process(COMMAND ${CMAKE_CURRENT_LIST_DIR}/licences.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION} ${RAFT_FOLDER} ${QFS_LINKED_IN}
+    COMMAND_ERROR_IS_FATAL ANY)
+install(DIRECTORY ${PROJECT_BINARY_DIR}/licences DESTINATION ${CMAKE_INSTALL_DOCDIR})
+
 add_custom_target(tarball
-    COMMAND ${CMAKE_CURRENT_LIST_DIR}/tarball.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION} ${CMAKE_SYSTEM_PROCESSOR} ${RAFT_FOLDER} ${QFS_LINKED_IN}
+    COMMAND ${CMAKE_CURRENT_LIST_DIR}/tarball.sh ${PROJECT_BINARY_DIR} quorumfs-${PROJECT_VERSION}-${QFS_PLATFORM} ${QFS_GLIBC}
     DEPENDS quorumfs VERBATIM)
 
 # What the LGPL asks to be offered beside the tarball. libraft's linking exception asks for no source.
 add_custom_target(sources
-    COMMAND ${CMAKE_CURRENT_LIST_DIR}/sources.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION} libfuse3-dev libcrypt-dev
+    COMMAND ${CMAKE_CURRENT_LIST_DIR}/sources.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION} libfuse3-dev libcrypt-dev libc6-dev
     VERBATIM)

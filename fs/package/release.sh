@@ -4,10 +4,11 @@
 #   fs/package/release.sh           all steps that have not yet passed for this commit
 #   fs/package/release.sh STEP...   these steps, even if they have passed
 #
-#   build-amd64, build-arm64   the package for Debian 12, the portable tarball and their debug symbols
+#   build-amd64, build-arm64   .deb, .rpm, the portable and the static tarball, and debug symbols
 #   image                      the container image, for amd64
-#   try-package                apt installs it in a bare Debian 12, where it mounts and follows
+#   try-package                the .deb and the .rpm mount and follow in bare systems
 #   try-tarball                it joins a cluster from a bare Debian 12 and 13, as root and as a user
+#   try-static                 it publishes and follows in an empty root
 #   try-image                  it mounts and follows
 #   try-arm64                  tarball and package mount and follow in a bare, emulated Debian 12
 #   test-arm64                 tests of the mount and random programs, in an emulated Debian 13
@@ -16,12 +17,14 @@
 # The files go to dist/VERSION of BUILD_DIR (default: build/ in the source tree). SHA256SUMS is there
 # only when all steps have passed. Chroots and logs stay in dist-work/VERSION, so that the next run
 # compiles only what has changed. ARM64_TESTS names other files of tests/mount, like "txn leases".
+# EARLIER_DEB is the absolute path of an earlier package, which try-package then upgrades.
 set -euo pipefail
 umask 022
 # shellcheck source=tests/guest/chroot.bash
 . "$(dirname "$0")/../../tests/guest/chroot.bash"
 
-steps=(build-amd64 build-arm64 image try-package try-tarball try-image try-arm64 test-arm64 sources)
+steps=(build-amd64 build-arm64 image try-package try-tarball try-static try-image try-arm64
+    test-arm64 sources)
 # These depend most on the architecture: on the caller's system call, on flags of open, and on pages.
 arm64_tests=${ARM64_TESTS:-version mmap commit exec rename}
 
@@ -42,13 +45,13 @@ build_for() { # build_for ARCHITECTURE
     chroot_share_ccache "$work/$1"
     chroot_check_out "$work/$1"
     chroot_run "$work/$1" fs/package/build.sh "$1"
-    cp "$work/$1"/source/build/release/quorumfs{_*.deb,-*-linux-*.tar.gz} "$dist"
+    cp "$work/$1"/source/build/release/quorumfs{_*.deb,-*.rpm,-*-linux-*.tar.gz} "$dist"
     tar -C "$work/$1/source/build/release" --sort=name --owner=0 --group=0 \
         -czf "$dist/quorumfs-$version-debug-$1.tar.gz" debug
 }
 
 step_build_amd64() {
-    rm -f "$passed"/{sources,image,try-package,try-tarball,try-image}
+    rm -f "$passed"/{sources,image,try-package,try-tarball,try-static,try-image}
     build_for amd64
 }
 
@@ -73,11 +76,12 @@ step_image() {
 # ---- Trying ----
 
 step_try_package() {
-    chroot_make "$scratch/root" bookworm
-    cp "$(package_for amd64)" root/source/quorumfs.deb
-    cp "$tests/platform/installed.sh" root/source
-    chroot_install "$scratch/root" ./quorumfs.deb
-    chroot_run "$scratch/root" unshare --net ./installed.sh
+    "$tests/platform/packages.sh" "$(package_for amd64)" "$dist"/*.x86_64.rpm "${EARLIER_DEB:-}"
+}
+
+step_try_static() {
+    tar --strip-components=1 -xzf "$(tarball_for x86_64-static)"
+    "$tests/platform/static.sh" bin/quorumfs
 }
 
 step_try_tarball() {
@@ -131,7 +135,7 @@ check_machine() {
     local pair
     [ "$EUID/$(uname -m)" = 0/x86_64 ] || die "run it as root on amd64"
     for pair in mmdebstrap buildah bats cpio xz:xz-utils ip:iproute2 mkfs.ext4:e2fsprogs \
-        fusermount3:fuse3 qemu-system-aarch64:qemu-system-arm; do
+        rpm etcdctl:etcd-client fusermount3:fuse3 qemu-system-aarch64:qemu-system-arm; do
         command -v "${pair%:*}" >/dev/null || die "there is no ${pair%:*}: apt-get install ${pair#*:}"
     done
     git -C "$source_tree" diff --quiet HEAD || die "a release is made of a commit: commit the changes"

@@ -32,13 +32,13 @@ done
 mv ./*.dsc ./*.tar.* "$name/"
 
 cat >"$name/README" <<END
-These are the sources of quorumfs $version and of libfuse and libxcrypt, which its portable
-program contains. To link it with a changed library, on Debian 12:
+These are the sources of quorumfs $version and of libfuse, libxcrypt and glibc, which its portable
+or static program contains. To link it with a changed library, on Debian 12:
 
 1. Unpack the library with "dpkg-source -x NAME.dsc", change it, and run "dpkg-buildpackage -b".
 2. Unpack quorumfs, and run "examples/quickstart.sh packages".
 3. Install the packages that step 1 has made.
-4. Run "cmake --preset portable && cmake --build --preset portable".
+4. Run "cmake --preset portable && cmake --build --preset portable", or the same with "static".
 END
 tar --sort=name --owner=0 --group=0 --mode=u=rwX,go=rX -cf "$build/$name.tar" "$name"
 echo "$build/$name.tar"

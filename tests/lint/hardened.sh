@@ -1,7 +1,7 @@
 #!/bin/bash
 # hardened.sh PROGRAM: the hardening flags have reached the program.
 set -euo pipefail
-facts=$(readelf --wide --dynamic --dyn-syms --program-headers "$1")
+facts=$(readelf --wide --dynamic --syms --program-headers "$1")
 bad=0
 
 expect() { # expect PATTERN WHAT

@@ -3,22 +3,10 @@
 # in the folder RAFT, linked as for the preset `portable`, need only symbols of the glibc that the
 # manual promises.
 set -euo pipefail
-export LC_ALL=C
-root=$1 main=$2 build=$3 recipe=$1/fs/package/portable.cmake
-if ! grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
-    echo "1..0 # skip the portable program is made of Debian 12's libraries"
-    exit 77
-fi
-glibc=$(sed -n 's/^glibc=//p' "$root/fs/package/tarball.sh")
-tmp=$(mktemp -d)
-trap 'rm -rf "$tmp"' EXIT
-
-mapfile -t ours < <(find "$build"/{fs,replica,store} -name '*.a')
-mapfile -t theirs < <(grep -oP '[a-z0-9_-]+(?=:lib[a-z0-9-]+-dev)' "$recipe" | sed 's/.*/-l:lib&.a/')
-theirs+=(${4:+"-L$4"} -l:libraft.a)
-cc -D_GNU_SOURCE -I "$root" -r -o "$tmp/program" "$main" "$root/fs/mount/host/portable.c" \
-    "-Wl,--strip-debug,$(grep -oP 'LINKER:\K--wrap[^)]*' "$recipe")" \
-    -Wl,--start-group "${ours[@]}" "${theirs[@]}" -lgcc -l:libc_nonshared.a -Wl,--end-group
+# shellcheck source=tests/lint/linked_in.bash
+. "$(dirname "$0")/linked_in.bash"
+glibc=$(grep -oP 'set\(QFS_GLIBC \K[0-9.]+' "$recipe")
+link_in -r -lgcc -l:libc_nonshared.a
 
 # Sanitizers, gcov and the last step of linking provide these.
 provided='__([at]san|ubsan|lsan|sanitizer|sancov|gcov)_.*|_GLOBAL_OFFSET_TABLE_|__dso_handle|__tls_get_addr'

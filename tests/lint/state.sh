@@ -26,6 +26,7 @@ fs/mount/host/proc_table.c: static struct known_mount known[KNOWN_MOUNTS];
 fs/mount/host/proc_table.c: static pthread_mutex_t known_lock =
 the users of the machine are the same for all mounts
 fs/common/accounts.c: static struct accounts {
+fs/mount/host/static.c: static struct results {
 a replayer is a process of its own
 fs/mount/inotify/replayer.c: static int kept_root =
 fs/mount/inotify/replayer_root.c: static struct {
