@@ -8,6 +8,9 @@
  *   - Nobody else can reach the file, so whoever opens it has got it from fanotify. From then on,
  *     all sessions find the empty file, because a scanner may have several.
  *
+ * One race remains. A lookup while the CREATE is on its way makes the kernel drop the name without
+ * any request, since we let it keep no missing names.
+ *
  * FUSE loop only. */
 #ifndef QFS_FS_SCANNER_H
 #define QFS_FS_SCANNER_H
