@@ -26,7 +26,7 @@ struct subscription {
     struct route route;         /* at `at` */
     const char *local;          /* the absolute path whose links are followed; NULL: none are */
     int64_t route_checked;      /* the route is the same up to this revision */
-    int64_t refused;       /* the revision before which the stream gave ENOMEM; or 0 */
+    int64_t refused;            /* the revision before which the stream gave ENOMEM; or 0 */
     int64_t route_changes;      /* the next revision that may change it; 0: none is known */
     int64_t head;               /* up to which the log is to be read */
     int stream;                 /* -1: there is none */
