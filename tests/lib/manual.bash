@@ -44,7 +44,7 @@ write_stand_ins() {
     cat >"$QFS_ROOT/path/scp" <<'END'
 #!/bin/sh
 home=$HOME/../${2%:}
-cp -p "$1" "$home" && chown --reference "$home" "$home/$1"
+cp -p "$1" "$home" && chown --reference="$home" "$home/$1"
 END
     # The real fuser, with a /proc that has only this machine's processes. It looks at each open file,
     # so it would send requests to the mounts of other tests, and wait for those that hang.

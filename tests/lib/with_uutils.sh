@@ -14,4 +14,8 @@ leave_out() { # leave_out TOOL FAULT
 leave_out env 'lacks --default-signal'
 leave_out date 'refuses %3N, and fractions of a second'
 leave_out sync 'calls no fsync'
+leave_out cp 'sets attributes in revisions of their own, and opens its target in another way'
+leave_out install 'refuses the id of a user without a name, and sets the mode only after the content'
+[[ $* != */events.bats ]] || leave_out mkdir 'adds a chmod, which is one more event'
+[[ $* != */keys.bats ]] || leave_out mv 'does not meet the refusal that a case is about'
 PATH=$tools:$PATH "$@"
