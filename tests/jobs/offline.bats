@@ -220,6 +220,17 @@ only_reads_are_served() {
     scripts_succeed
 }
 
+@test "stale: a founder that begins anew without its data shows no empty tree" {
+    "$QUORUMFS" init "$QFS_ROOT/dnew" --id 1 --key "$QFS_ROOT/key" --session-ttl 1h \
+        --cluster "1=127.0.0.1:$(free_port),2=127.0.0.1:$(free_port)"
+    QUORUMFS_OFFLINE_READS=stale QUORUMFS_TIMEOUT=1s members_start new
+    wait_until 60 grep -q 'has lost the majority' "$QFS_ROOT/mnew.log"
+    times_out ls "$QFS_ROOT/mnew"
+    times_out cat "$QFS_ROOT/mnew/$T/a.conf"
+    same metric "$(stale_metric new)" 0
+    member_end new
+}
+
 @test "offline-reads takes no other value" {
     fails_with 'fail, wait or stale' "$QUORUMFS" init "$S/d" --offline-reads local
 }

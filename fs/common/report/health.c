@@ -39,6 +39,12 @@ int health_may_fail(struct replica *replica)
     return spare;
 }
 
+/* A machine that has lost its data begins anew with the empty tree of revision 1. */
+bool health_has_last_state(const struct store_glance *glance)
+{
+    return glance->rev > 1;
+}
+
 /* They become stale when the first of them would fail otherwise. */
 bool health_reads_are_stale(struct replica *replica, const struct fs_options *opt)
 {
@@ -48,7 +54,8 @@ bool health_reads_are_stale(struct replica *replica, const struct fs_options *op
     if (opt->offline_reads != OPTS_OFFLINE_STALE || opt->reads_local || !has_mount)
         return false;
     replica_glance(replica, &glance);
-    return replica_offline_ns(replica) >= MIN(opt->timeout_ms * MS, glance.session_ttl_ns);
+    return health_has_last_state(&glance) &&
+           replica_offline_ns(replica) >= MIN(opt->timeout_ms * MS, glance.session_ttl_ns);
 }
 
 /* Appends a line for each trouble with the members. */

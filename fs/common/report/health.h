@@ -14,5 +14,7 @@ int health_text(struct replica *replica, const struct fs_options *opt, struct bu
 int health_may_fail(struct replica *replica);
 /* Whether the mount now answers reads from its last state, by `offline-reads = stale`. */
 bool health_reads_are_stale(struct replica *replica, const struct fs_options *opt);
+/* Whether the store has a state that stale reads could show. */
+bool health_has_last_state(const struct store_glance *glance);
 
 #endif

@@ -39,7 +39,7 @@ struct offline {
 struct outage {
     int64_t now_ns, session_ttl_ns;
     bool is_long; /* it has lasted for session-ttl */
-    bool allows_stale;
+    bool has_last_state, allows_stale;
 };
 
 static struct outage outage_now(struct fs *fs)
@@ -52,6 +52,7 @@ static struct outage outage_now(struct fs *fs)
         .session_ttl_ns = glance.session_ttl_ns,
         .is_long = replica_offline_ns(fs->replica) >= glance.session_ttl_ns ||
                    FAILPOINT("fs.barrier.fail"),
+        .has_last_state = health_has_last_state(&glance),
         .allows_stale = health_reads_are_stale(fs->replica, fs->opt),
     };
 }
@@ -113,13 +114,15 @@ static enum offline_caller identify_caller(const struct offline *offline,
 
 /* The value of the setting that holds for this read. A machine could not even shut down while its
  * process 1 waits. */
-static enum opts_offline mode_of(struct fs *fs, const struct offline_read *read)
+static enum opts_offline mode_of(struct fs *fs, const struct offline_read *read,
+                                 const struct outage *outage)
 {
     const enum opts_offline mode = fs->opt->offline_reads;
 
     if (mode == OPTS_OFFLINE_WAIT && read->caller == OFFLINE_INIT)
         return OPTS_OFFLINE_FAIL;
-    if (mode == OPTS_OFFLINE_STALE && (read->is_of_writer || is_locked(fs, read->node)))
+    if (mode == OPTS_OFFLINE_STALE &&
+        (!outage->has_last_state || read->is_of_writer || is_locked(fs, read->node)))
         return OPTS_OFFLINE_FAIL;
     return mode;
 }
@@ -149,7 +152,7 @@ static enum offline_verdict judge(struct fs *fs, struct offline_read *read,
         read->caller = identify_caller(fs->offline, read);
     if (read->caller == OFFLINE_WRITER_OR_COMMAND)
         return OFFLINE_FAIL;
-    mode = mode_of(fs, read);
+    mode = mode_of(fs, read, outage);
     if (mode == OPTS_OFFLINE_STALE && outage->allows_stale && read->caller != OFFLINE_UNKNOWN) {
         log_staleness(fs, true);
         fs->offline->stale_until_ns = outage->now_ns + outage->session_ttl_ns;
