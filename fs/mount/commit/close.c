@@ -17,7 +17,7 @@
  *
  * A process that has fcntl locks on the file loses them by any close of it, as POSIX has it. So before
  * that, whoever closes, all that this process has written to the file is committed. The opener's
- * close does the same if changes to its mapping have gone to another open file (locked.h). */
+ * close does the same if changes to its mapping have gone to another open file (locked_content.h). */
 #include "fs/mount/commit/close.h"
 
 #include <stdlib.h>
@@ -25,7 +25,7 @@
 #include "fs/mount/commit/commit.h"
 #include "fs/mount/commit/flock.h"
 #include "fs/mount/commit/late.h"
-#include "fs/mount/commit/locked.h"
+#include "fs/mount/commit/locked_content.h"
 #include "fs/mount/file/dropped.h"
 #include "fs/mount/file/relation.h"
 #include "fs/mount/host/proc.h"

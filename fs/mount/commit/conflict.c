@@ -2,7 +2,7 @@
 
 #include <utlist.h>
 
-#include "fs/mount/commit/locks.h"
+#include "fs/mount/locks/client.h"
 #include "store/base/clock.h"
 
 /* A file that cannot be read keeps the version 0, so that any content counts as a conflict. */

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/mount/commit/locked.h"
+#include "fs/mount/commit/locked_content.h"
 #include "fs/mount/commit/order.h"
 #include "fs/mount/commit/rules.h"
 #include "fs/mount/commit/waiter.h"

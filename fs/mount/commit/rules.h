@@ -11,7 +11,7 @@ enum operation {
     OP_USE,         /* a read or a write by a descriptor that can write */
     OP_SEEK,        /* lseek(2) to the end by such a descriptor */
     OP_CUT,         /* truncate(2) and ftruncate(2) */
-    OP_SIZE,        /* a stat that needs the size of a lock's holder: locked.h */
+    OP_SIZE,        /* a stat that needs the size of a lock's holder: locked_content.h */
     OP_OPEN_READ,   /* any open(2) that can read, except the next one */
     OP_OPEN_SHARED, /* with O_RDWR alone, as the processes of a database open it */
     OP_OPEN_TRUNC,

@@ -2,7 +2,7 @@
 #include <stdatomic.h>
 
 #include "fs/mount/commit/close.h"
-#include "fs/mount/commit/locks.h"
+#include "fs/mount/locks/client.h"
 #include "fs/mount/control/tree.h"
 #include "fs/mount/wait/work.h"
 

@@ -8,7 +8,8 @@
  *   - when its program is told that version's attributes (asker.h), unless the next read shows that
  *     the program needs an earlier version (pinned.h),
  *   - when it is read from the start again, and at the end of the file.
- * One with edits moves at each use, and so does every open file under a lock: commit/locked.h.
+ * One with edits moves at each use, and so does every open file under a lock:
+ * commit/locked_content.h.
  *
  * Only cursor.c changes a cursor. Functions that return an int give 0 or QE_*. FUSE loop only. */
 #ifndef QFS_FS_CURSOR_H

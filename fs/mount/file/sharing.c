@@ -14,7 +14,7 @@
  * asks for next. After this notification the kernel takes no answer to an earlier request any more.
  *
  * It also voids the answer to an lseek(2) that is on its way, which then goes by the old size. Such an lseek
- * can follow a commit of another member, or one under a lock (commit/locked.h). So these are left out. The
+ * can follow a commit of another member, or one under a lock (commit/locked_content.h). So these are left out. The
  * grant of a lock voids old answers by itself. */
 static void forget_sizes(struct fs *fs, const struct store_change *changes, size_t n)
 {

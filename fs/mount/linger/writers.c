@@ -4,7 +4,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "fs/mount/commit/job_lock.h"
+#include "fs/mount/locks/job_search.h"
 #include "fs/mount/commit/late.h"
 #include "fs/mount/control/control.h"
 #include "fs/mount/file/holder.h"

@@ -10,7 +10,7 @@
 
 #include "fs/common/accounts.h"
 #include "fs/mount/commit/commit.h"
-#include "fs/mount/commit/locked.h"
+#include "fs/mount/commit/locked_content.h"
 #include "fs/mount/control/state.h"
 #include "fs/mount/file/holder.h"
 #include "fs/mount/file/kept.h"

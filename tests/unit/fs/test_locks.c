@@ -1,4 +1,4 @@
-/* The client of the cluster's locks: fs/mount/commit/locks.c. The way to the store is replaced: commands are kept, and answered by the test in whatever
+/* The client of the cluster's locks: fs/mount/locks/client.c. The way to the store is replaced: commands are kept, and answered by the test in whatever
  * order a cluster could. */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "fs/mount/commit/locks.h"
+#include "fs/mount/locks/client.h"
 #include "fs/mount/wait/pending.h"
 #include "store/base/clock.h"
 

@@ -1,5 +1,5 @@
 /* The records of locks: their states, and the lists and tables in which they are found. */
-#include "fs/mount/commit/locks_parts.h"
+#include "fs/mount/locks/client_parts.h"
 
 #include <assert.h>
 #include <stdlib.h>

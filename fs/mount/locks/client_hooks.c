@@ -4,7 +4,7 @@
  * Replica calls hooks on its own threads. They leave notes, and locks_look follows these on the
  * FUSE loop. If notes were missed (out of memory, or another database was installed), it begins a
  * comparison with the store. */
-#include "fs/mount/commit/locks_parts.h"
+#include "fs/mount/locks/client_parts.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "fs/mount/commit/locked.h"
+#include "fs/mount/commit/locked_content.h"
 
 #include <stdlib.h>
 

@@ -1,12 +1,12 @@
-/* What the files locks*.c share. locks.c explains the states. FUSE loop only, unless a heading says
- * otherwise. */
+/* What the files locks*.c share. client.c explains the states. FUSE loop only, unless a heading
+ * says otherwise. */
 #ifndef QFS_FS_LOCKS_PARTS_H
 #define QFS_FS_LOCKS_PARTS_H
 
 #include <pthread.h>
 
 #include "fs/common/hash.h"
-#include "fs/mount/commit/locks.h"
+#include "fs/mount/locks/client.h"
 
 enum { LOCK_AGAIN_MS = 50 }; /* what could not be done is tried again after so long */
 
@@ -70,7 +70,7 @@ struct lock_note {
     char *name; /* CHANGED; owned */
 };
 
-/* locks_compare.c */
+/* client_compare.c */
 struct lock_comparison {
     enum { COMPARE_RESTS, COMPARE_ROWS, COMPARE_RECORDS } step;
     uint64_t round;
@@ -111,7 +111,7 @@ struct lock_client {
     atomic_bool watched;
 };
 
-/* ---- locks_record.c ---- */
+/* ---- client_record.c ---- */
 
 struct lock *lock__new(struct fs *fs, const struct lock_want *want); /* NULL: out of memory */
 void lock__free(struct lock *l);
@@ -124,7 +124,7 @@ struct lock *lock__find(struct lock_client *c, uint64_t request);
 /* NULL: that owner has no record there. */
 struct lock_owner *lock__find_owner(struct lock_client *c, const struct lock_want *want);
 
-/* ---- locks.c ---- */
+/* ---- client.c ---- */
 
 void lock__ask(struct lock *l);   /* sends LOCK with a new number, as soon as it may */
 void lock__grant(struct lock *l); /* the store seems to have granted it; ignored unless it waits */
@@ -134,7 +134,7 @@ void lock__lose(struct lock *l);   /* it is HELD; the callback `lapse` is due */
 void lock__lapse(struct fs *fs);   /* all that is HELD is lost */
 void lock__run_due(struct fs *fs); /* calls the callbacks that are due */
 
-/* ---- locks_compare.c ---- */
+/* ---- client_compare.c ---- */
 
 struct lock_rows { /* what the store has of one request */
     bool waits;

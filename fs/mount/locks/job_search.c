@@ -1,4 +1,4 @@
-#include "fs/mount/commit/job_lock.h"
+#include "fs/mount/locks/job_search.h"
 
 #include "fs/mount/host/notebook.h"
 #include "fs/mount/host/proc.h"

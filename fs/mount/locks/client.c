@@ -11,7 +11,7 @@
  *   REFUSED  it was; a RANGE waits for locks_drop in this state
  *   GIVING   locks_drop: a command gives the lock back, or withdraws the request
  *
- * Most locks go ASKED, QUEUED if others hold them, GRANTED, HELD, GIVING. locks_record.c has the
+ * Most locks go ASKED, QUEUED if others hold them, GRANTED, HELD, GIVING. client_record.c has the
  * moves that are allowed. Three rules keep the mount and the store together:
  *
  * 1. Results and events are hints, since a copy of the database can hide later ones. A lock becomes
@@ -20,7 +20,7 @@
  * 2. UNLOCK is repeated until the store has run it. A repetition may come after later commands. So
  *    while an owner has an UNLOCK on its way, none of its requests for that file is sent or
  * granted.
- * 3. locks_compare.c compares all records with the store, after a copy and now and then.
+ * 3. client_compare.c compares all records with the store, after a copy and now and then.
  *
  * The grant of a range replaces what its owner held of these bytes before. A withdrawal of a
  * request that was granted meanwhile would take that away, too. So the first UNLOCK of such a range
@@ -32,7 +32,7 @@
  * leader has taken the locks, the store has an event LOST for each request, and those that wait are
  * asked for anew. A copy of the database can hide these events, so only a comparison ends the
  * doubt. */
-#include "fs/mount/commit/locks_parts.h"
+#include "fs/mount/locks/client_parts.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
  *
  * A caller asks for a lock by locks_ask, and `done` reports the result, however long that takes.
  * locks_drop gives the lock back, or gives up waiting. There are three classes: NAMED locks, locks
- * of a WHOLE file, and of a RANGE of its bytes. The store decides. locks.c explains how this mount
+ * of a WHOLE file, and of a RANGE of its bytes. The store decides. client.c explains how this mount
  * follows it.
  *
  * When a member was cut off for longer than session-ttl, its locks are in doubt. A holder that asks
@@ -14,7 +14,7 @@
 
 #include "fs/mount/fs.h"
 
-struct lock; /* held, or asked for; owned by locks.c */
+struct lock; /* held, or asked for; owned by client.c */
 
 struct lock_want {
     enum store_lock_class class;

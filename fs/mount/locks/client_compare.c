@@ -13,7 +13,7 @@
  * A round also ends the doubt after a lapse. That one waits until the session holds again. It keeps
  * exactly the locks whose rows it finds. So does the first round in a resumed session, which also
  * waits until no command of the earlier daemon can take effect any more. */
-#include "fs/mount/commit/locks_parts.h"
+#include "fs/mount/locks/client_parts.h"
 
 #include <inttypes.h>
 
