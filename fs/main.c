@@ -8,9 +8,9 @@
 #include "fs/cmd/base/cleanup.h"
 #include "fs/cmd/base/show.h"
 #include "fs/cmd/base/terminal.h"
-#include "fs/cmd/cmdline.h"
+#include "fs/cmd/cli/cmdline.h"
 #include "fs/cmd/endpoint/endpoint.h"
-#include "fs/cmd/hints.h"
+#include "fs/cmd/cli/hints.h"
 #include "fs/mount/supervisor.h"
 #include "store/base/journal.h"
 

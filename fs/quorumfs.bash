@@ -1,5 +1,5 @@
 # Completion for bash, with the package bash-completion. `quorumfs __complete` lists the commands and
-# what each takes (fs/cmd/help.h). The values of settings come from `quorumfs help settings`.
+# what each takes (fs/cmd/cli/help.h). The values of settings come from `quorumfs help settings`.
 
 # _quorumfs_values HELP NAME: what a setting may be, if these are some words, or else its default; `FILE` if it is a file
 _quorumfs_values() {

@@ -11,9 +11,9 @@ export LC_ALL=C
 cd "$(dirname "$0")/../.."
 
 sources=(
-    fs/cmd/rows.h fs/common/settings/opts.h
-    fs/cmd/rows_machine.c fs/cmd/rows_cluster.c fs/cmd/rows_files.c
-    fs/common/settings/opts.c fs/cmd/help.c store/state/setting.c
+    fs/cmd/cli/rows.h fs/common/settings/opts.h
+    fs/cmd/cli/rows_machine.c fs/cmd/cli/rows_cluster.c fs/cmd/cli/rows_files.c
+    fs/common/settings/opts.c fs/cmd/cli/help.c store/state/setting.c
     fs/common/report/series.c fs/mount/control/metrics.c fs/etcd/admin/metrics.c fs/etcd/wire/route.c
 )
 tables=$(sed '/^#include/d' "${sources[@]}" | cc -E -P -w -x c - | awk -f fs/manual/tables.awk)

@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$1"
 allowed='
 a signal handler has nothing else
-fs/cmd/daemon.c: static volatile pid_t waited_for;
+fs/cmd/daemon/daemon.c: static volatile pid_t waited_for;
 fs/cmd/base/cleanup.c: static const char *volatile noted[CLEANUP_KINDS];
 fs/cmd/follow/follow.c: static volatile sig_atomic_t ending;
 fs/cmd/follow/follow.c: static volatile sig_atomic_t wake_fd =

@@ -10,7 +10,7 @@
 #include "fs/cmd/base/cleanup.h"
 #include "fs/cmd/base/scratch.h"
 #include "fs/cmd/base/show.h"
-#include "fs/cmd/checksum.h"
+#include "fs/cmd/base/checksum.h"
 #include "fs/common/progress.h"
 #include "store/base/err.h"
 #include "store/base/fds.h"

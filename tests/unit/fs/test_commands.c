@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "fs/cmd/cmdline.h"
-#include "fs/cmd/hints.h"
+#include "fs/cmd/cli/cmdline.h"
+#include "fs/cmd/cli/hints.h"
 
 #define NAME_BYTES "abcdefghijklmnopqrstuvwxyz-"
 

@@ -1,4 +1,4 @@
-/* The command line, the settings and their precedence: fs/cmd/cmdline.c, fs/common/settings/opts_load.c, fs/common/settings/opts.c. */
+/* The command line, the settings and their precedence: fs/cmd/cli/cmdline.c, fs/common/settings/opts_load.c, fs/common/settings/opts.c. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "fs/cmd/cmdline.h"
-#include "fs/cmd/help.h"
+#include "fs/cmd/cli/cmdline.h"
+#include "fs/cmd/cli/help.h"
 #include "store/base/err.h"
 #include "store/store.h"
 

@@ -1,4 +1,4 @@
-#include "fs/cmd/hints_search.h"
+#include "fs/cmd/cli/hints_search.h"
 
 #include <ctype.h>
 #include <string.h>

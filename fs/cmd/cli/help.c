@@ -1,13 +1,13 @@
-#include "fs/cmd/help.h"
+#include "fs/cmd/cli/help.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "fs/cmd/base/terminal.h"
-#include "fs/cmd/commands.h"
-#include "fs/cmd/hints.h"
-#include "fs/cmd/member_options.h"
+#include "fs/cmd/cli/commands.h"
+#include "fs/cmd/cli/hints.h"
+#include "fs/cmd/cli/member_options.h"
 #include "fs/common/settings/opts_table.h"
 
 enum { WIDTH = 80, MARGIN = 20 /* columns before what is said of a name */ };

@@ -1,4 +1,4 @@
-#include "fs/cmd/joined.h"
+#include "fs/cmd/datadir/joined.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* The commands that show and change a running cluster. */
-#include "fs/cmd/rows.h"
+#include "fs/cmd/cli/rows.h"
 
 #define OUTPUT_OPTION \
     CLIENT_OUTPUT, 'o', "output", "FILE", \

@@ -4,7 +4,7 @@
 #ifndef QFS_FS_CMDLINE_H
 #define QFS_FS_CMDLINE_H
 
-#include "fs/cmd/commands.h"
+#include "fs/cmd/cli/commands.h"
 
 /* Fills in `c`, of which only `why` is set, and finds the command to run. After --help or --version
  * that is `help` or `version`. Returns 0 or an exit status. */

@@ -2,7 +2,7 @@
 #ifndef QFS_FS_CMD_ROWS_H
 #define QFS_FS_CMD_ROWS_H
 
-#include "fs/cmd/commands.h"
+#include "fs/cmd/cli/commands.h"
 
 /* Each ends with a row that has no name. */
 extern const struct command rows_machine[], rows_cluster[], rows_files[];

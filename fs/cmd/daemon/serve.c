@@ -1,7 +1,7 @@
 /* The threads of the API server and of the control socket do the work. This one only waits for the
  * end.
  */
-#include "fs/cmd/serve.h"
+#include "fs/cmd/daemon/serve.h"
 
 #include <errno.h>
 #include <poll.h>

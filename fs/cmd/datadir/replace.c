@@ -1,10 +1,10 @@
-#include "fs/cmd/replace.h"
+#include "fs/cmd/datadir/replace.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "fs/cmd/joined.h"
+#include "fs/cmd/datadir/joined.h"
 #include "replica/replica.h"
 #include "store/base/log.h"
 

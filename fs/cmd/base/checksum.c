@@ -1,4 +1,4 @@
-#include "fs/cmd/checksum.h"
+#include "fs/cmd/base/checksum.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
 #ifndef QFS_FS_CMD_HINTS_SEARCH_H
 #define QFS_FS_CMD_HINTS_SEARCH_H
 
-#include "fs/cmd/commands.h"
+#include "fs/cmd/cli/commands.h"
 
 /* The command and its summary, as a clause. */
 const char *hints_describe(struct client *c, const struct command *command);

@@ -1,7 +1,7 @@
 /* Going into the background. daemon_start forks. The parent reads a pipe, and exits with what the
  * child reports: one byte, the exit status, and behind it a sentence. If nothing comes at all, the
  * child has died. */
-#include "fs/cmd/daemon.h"
+#include "fs/cmd/daemon/daemon.h"
 
 #include <assert.h>
 #include <errno.h>

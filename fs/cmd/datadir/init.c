@@ -1,7 +1,7 @@
 /* `quorumfs init`, step by step (run): DIR is looked at, all that was typed is checked, and only
  * then something is made. What cannot be checked before may still fail: then everything that was
  * made is taken away again (make), but for the mark of a join. */
-#include "fs/cmd/init.h"
+#include "fs/cmd/datadir/init.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -13,13 +13,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/cmd/joined.h"
-#include "fs/cmd/list.h"
-#include "fs/cmd/checksum.h"
+#include "fs/cmd/datadir/joined.h"
+#include "fs/cmd/datadir/list.h"
+#include "fs/cmd/base/checksum.h"
 #include "fs/mount/host/preflight.h"
 #include "fs/common/progress.h"
-#include "fs/cmd/replace.h"
-#include "fs/cmd/secret.h"
+#include "fs/cmd/datadir/replace.h"
+#include "fs/cmd/datadir/secret.h"
 #include "fs/common/settings/reach.h"
 #include "fs/common/settings/value.h"
 #include "replica/replica.h"

@@ -1,6 +1,6 @@
 /* The syntax is that of getopt_long. That function cannot be used, since it has no way to take an
  * unknown --NAME VALUE as a setting. */
-#include "fs/cmd/cmdline.h"
+#include "fs/cmd/cli/cmdline.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -8,8 +8,8 @@
 
 #include "fs/cmd/endpoint/open.h"
 #include "fs/cmd/endpoint/revision.h"
-#include "fs/cmd/hints.h"
-#include "fs/cmd/member_options.h"
+#include "fs/cmd/cli/hints.h"
+#include "fs/cmd/cli/member_options.h"
 
 struct cmdline {
     struct client *c;

@@ -1,5 +1,5 @@
 /* The commands that read, change and deliver files, and that run jobs. */
-#include "fs/cmd/rows.h"
+#include "fs/cmd/cli/rows.h"
 
 #define MESSAGE_OPTION \
     CLIENT_MESSAGE, 'm', "message", "WHY", "is kept with the revision, and quorumfs log shows it"

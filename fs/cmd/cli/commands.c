@@ -1,8 +1,8 @@
-#include "fs/cmd/commands.h"
+#include "fs/cmd/cli/commands.h"
 
 #include <string.h>
 
-#include "fs/cmd/rows.h"
+#include "fs/cmd/cli/rows.h"
 
 /* Goes through all rows, also the hidden ones. */
 static const struct command *next_row(const struct command *row)

@@ -1,7 +1,7 @@
 /* What people type who know etcdctl, consul, git, systemctl, kubectl, vault, rsync or coreutils,
  * and what does that job here. tests/unit/fs/test_commands.c checks that each advice names at most
  * one command, with real options. hints.c adds the topic of the help. */
-#include "fs/cmd/hints.h"
+#include "fs/cmd/cli/hints.h"
 
 const struct hint hints_of_commands[] = {
     /* Files and keys. */

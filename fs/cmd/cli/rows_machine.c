@@ -1,9 +1,9 @@
 /* The commands that create, run, back up and restore a machine, and the help. */
-#include "fs/cmd/check.h"
-#include "fs/cmd/help.h"
-#include "fs/cmd/init.h"
-#include "fs/cmd/rows.h"
-#include "fs/cmd/start.h"
+#include "fs/cmd/datadir/check.h"
+#include "fs/cmd/cli/help.h"
+#include "fs/cmd/datadir/init.h"
+#include "fs/cmd/cli/rows.h"
+#include "fs/cmd/daemon/start.h"
 
 #define CLUSTER_OPTION \
     CLIENT_CLUSTER, 0, "cluster", "LIST", "the members of a new cluster; the same on each of them"

@@ -1,11 +1,11 @@
-#include "fs/cmd/hints.h"
+#include "fs/cmd/cli/hints.h"
 
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
-#include "fs/cmd/hints_search.h"
+#include "fs/cmd/cli/hints_search.h"
 #include "fs/common/settings/opts_table.h"
 
 enum { NAME_MAX_LEN = 40, PREFIX_MIN_LEN = 3 };

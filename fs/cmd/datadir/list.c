@@ -1,4 +1,4 @@
-#include "fs/cmd/list.h"
+#include "fs/cmd/datadir/list.h"
 
 #include <ctype.h>
 #include <errno.h>

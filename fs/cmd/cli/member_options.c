@@ -1,4 +1,4 @@
-#include "fs/cmd/member_options.h"
+#include "fs/cmd/cli/member_options.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "fs/cmd/secret.h"
+#include "fs/cmd/datadir/secret.h"
 
 #include <errno.h>
 #include <stdio.h>

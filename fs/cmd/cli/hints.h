@@ -3,7 +3,7 @@
 #ifndef QFS_FS_CMD_HINTS_H
 #define QFS_FS_CMD_HINTS_H
 
-#include "fs/cmd/commands.h"
+#include "fs/cmd/cli/commands.h"
 
 /* Says that `word` is no command, or with NULL that one is missing. `next_word` may be NULL.
  * Returns the exit status. */

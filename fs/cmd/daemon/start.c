@@ -1,4 +1,4 @@
-#include "fs/cmd/start.h"
+#include "fs/cmd/daemon/start.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,9 +10,9 @@
 
 #include "fs/cmd/base/path.h"
 #include "fs/cmd/base/trees.h"
-#include "fs/cmd/daemon.h"
-#include "fs/cmd/init.h"
-#include "fs/cmd/serve.h"
+#include "fs/cmd/daemon/daemon.h"
+#include "fs/cmd/datadir/init.h"
+#include "fs/cmd/daemon/serve.h"
 #include "fs/etcd/server.h"
 #include "fs/mount/host/below.h"
 #include "fs/mount/host/preflight.h"

@@ -1,4 +1,4 @@
-#include "fs/cmd/check.h"
+#include "fs/cmd/datadir/check.h"
 
 #include <errno.h>
 #include <stdio.h>
