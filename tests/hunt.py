@@ -65,7 +65,7 @@ RISKS = (
     "cluster/lockstorm",
     "fault/gray",
     "services/patch_day-timed",
-    "jobs/events",
+    "jobs/(events|pairs)",
 )
 
 # These tests are few and slow, and see what no other test does. One job is theirs, by turns.
