@@ -59,7 +59,7 @@ static void limit_acl(char *acl, size_t len, mode_t mode)
     for (size_t at = sizeof(struct posix_acl_xattr_header); at + sizeof e <= len; at += sizeof e) {
         memcpy(&e, acl + at, sizeof e);
         if (le16toh(e.e_tag) == ACL_MASK)
-            e.e_perm &= htole16((mode & S_IRWXG) >> 3);
+            e.e_perm &= htole16((uint16_t)((mode & S_IRWXG) >> 3));
         if (le16toh(e.e_tag) == ACL_OTHER)
             e.e_perm &= htole16(mode & S_IRWXO);
         memcpy(acl + at, &e, sizeof e);
