@@ -233,7 +233,8 @@ def until_refused(call):
     raise AssertionError("20 are open, and none was refused")
 def hold(what, held):
     if what == "lists":
-        return until_refused(lambda n: held.append(os.open("d", os.O_RDONLY)))
+        held += [os.open("d", os.O_RDONLY) for _ in range(20)] # only a read lists
+        return until_refused(lambda n: os.listdir(held[n]))
     held += [os.open("f", os.O_RDWR) for _ in range(20)] # one content for all
     if os.fork() == 0:
         os.setsid() # the opener's own script would commit each edit before the next
