@@ -138,7 +138,7 @@ E
     for i in 1 2 3 4; do
         timeout -s KILL 0.01 cat "$Q/snapshot.db" >/dev/null || true
     done
-    wait_until 5 eval '! ls -l /proc/$(daemon_pid)/fd | grep -q deleted'
+    wait_until 5 eval '! ls -l /proc/$(daemon_pid)/fd | grep -v memfd:quorumfs-log-copy | grep -q deleted'
     wait_until 5 cat "$Q/snapshot.db"
     same "files in DIR" "$(ls "$DIR" | grep -c snapshot)" 0
 }
