@@ -43,7 +43,7 @@ ask_and_miss() {
     ip -n "$(netns_name 1)" route del blackhole 10.77.0.2
     wait_until 30 rows_of_2 0
     wait_until 60 is_unreachable
-    head -c 200000 /dev/urandom | base64 >"$M1/large"
+    for i in 1 2 3 4 5; do head -c 200000 /dev/urandom | base64 >"$M1/large"; done # more than a leader keeps
     for i in {1..60}; do write_on 1 "f$i" "$(head -c 2000 /dev/zero | tr '\0' x)$i"; done
 }
 

@@ -46,7 +46,8 @@ is_unreachable() { [ "$(cat "$QFS_ROOT/m$1/.quorum/members/$2/state")" = unreach
     unplug "$f"
     A close 3
     wait_until 60 is_unreachable "$l" "$f"
-    head -c 200000 /dev/urandom | base64 >"$QFS_ROOT/m$l/large"
+    # More than the 16 markers for which a leader keeps its log after a member has last answered.
+    for i in 1 2 3 4 5; do head -c 200000 /dev/urandom | base64 >"$QFS_ROOT/m$l/large"; done
     for i in $(seq 1 60); do write_on "$l" "f$i" "$(head -c 2000 /dev/zero | tr '\0' x)$i"; done
     ! flock -n "$QFS_ROOT/m$l/f" true || false
     plug "$f"

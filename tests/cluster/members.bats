@@ -203,8 +203,9 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     mkdir "$QFS_ROOT/m1/dir"
     wait_until 20 is 1 3 'voter ok'
     member_kill 3
-    wait_until 20 is 1 3 'voter unreachable' # until then the log is kept for it
-    head -c 200000 /dev/urandom | base64 >"$QFS_ROOT/m1/dir/large"
+    wait_until 20 is 1 3 'voter unreachable'
+    # More than the 16 markers for which a leader keeps its log after a member has last answered.
+    for i in 1 2 3 4 5; do head -c 200000 /dev/urandom | base64 >"$QFS_ROOT/m1/dir/large"; done
     for i in $(seq 1 60); do write_on 1 "dir/f$i" "$(head -c 2000 /dev/zero | tr '\0' x)$i"; done
     members_start 3
     wait_until 20 is 1 3 'voter ok'
