@@ -27,7 +27,7 @@ teardown() {
     leave_cluster_test
 }
 
-@test "a loss of the majority takes a lock only from a holder that was told" {
+@test "a loss of the majority takes a lock only from a holder that uses it, not from one that polls" {
     local before
     each_kind A starts_holding "$M2"
     before=$(rows holds "$M2")
@@ -36,6 +36,8 @@ teardown() {
     on 1 away KILL
     on 3 away KILL
     B epollw 4
+    B fails ESTALE write 3 value
+    each_kind A has_lost
     on 1 back
     wait_until 60 accepts_names 2
     on 2 has_recovered
