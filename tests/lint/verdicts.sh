@@ -13,7 +13,7 @@ cd "$tmp"
 
 # Nothing is installed, fetched or mounted.
 for script in examples/quickstart fs/package/libraft \
-    tests/{etcd/newer,guest/kernel,guest/root,lib/release,lib/unpacked}; do
+    tests/{etcd/newer,guest/kernel,guest/root,lib/{release,unpacked,userland},services/container}; do
     install -D /bin/true "$script.sh"
 done
 echo 'why_no_mounts() { :; }; dpkg-query() { echo installed; }' >tests/lib/machine.bash
