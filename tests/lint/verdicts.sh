@@ -33,7 +33,7 @@ add_tests(slow slow/a)
 # One test for each pattern of RISKS in hunt.py.
 add_tests(long power/cuts crash/a cluster/killed cluster/upgrade cluster/rolling sim/three-long
     model/a-long tokens/worlds fault/space cluster/linear-timed cluster/lockstorm fault/gray
-    jobs/events)
+    services/patch_day-timed jobs/events)
 END
 export GIT_CONFIG_GLOBAL=/dev/null
 git init -q
