@@ -1,12 +1,11 @@
 # shellcheck shell=bash
 # Whether this machine and this user can run the tests that mount.
 
+# The file is read at once. `read` would seek after each line, and the kernel then writes the text
+# anew, in which earlier lines can have changed their length.
 has_capability() { # has_capability NUMBER
-    local field value
-    while read -r field value; do
-        [ "$field" != CapEff: ] || break
-    done </proc/self/status
-    (((0x$value >> $1) & 1))
+    [[ $(</proc/self/status) =~ CapEff:[[:space:]]*([0-9a-f]+) ]] &&
+        (((0x${BASH_REMATCH[1]} >> $1) & 1))
 }
 
 # A security module can refuse this in spite of the capability.
