@@ -231,7 +231,7 @@ P
 
 # ---- Orderly ends ---------------------------------------------------------------------------------------------------------------
 
-@test "when a member is stopped, what it held goes at once, and who waits there is told" {
+@test "when a member is stopped, who waits there is told, and a living holder is replaced when the member is back" {
     echo 60s >"$M1/.quorum/config/session-ttl" # the last test of the file: what was promised is not shortened later
     candidate A 1
     wait_until 10 leads A
@@ -247,6 +247,9 @@ P
     wait_until 10 has_waiters 3 1
     kill "$(on 1 daemon_pid)"
     on 1 daemon_gone 0
+    same "the value after the stop" "$(timeout 10 cat "$(lock_on 3)")" A
+    has_waiters 3 1
+    members_start 1
     wait_until 20 leads C
     ! leads B || false
     touch "$S/C.end"
