@@ -1,5 +1,7 @@
 /* Learns from inotify which names of a manifest may have changed, so that the follower need not
- * look at all of them. Whenever that is in doubt, the watch stops, and the follower does. */
+ * look at all of them. Whenever that is in doubt, the watch stops, and the follower does.
+ * An edit through a new hard link or an open mapping has no event here, so it can stay until a
+ * SIGHUP or the next start. */
 #ifndef QFS_FS_CMD_FOLLOW_DIR_WATCH_H
 #define QFS_FS_CMD_FOLLOW_DIR_WATCH_H
 
