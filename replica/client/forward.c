@@ -117,6 +117,15 @@ static uint32_t left_ms(const struct replica_request *req)
     return left > UINT32_MAX ? 0 : left < 1 ? 1 : (uint32_t)left;
 }
 
+/* A command that the leader has asked for again may be late, or it would never get through a slow
+ * network. One that is repeated for another reason may be sent in the middle of a cut. */
+static bool must_not_be_late(const struct submit *s, const struct replica_request *req)
+{
+    const bool is_requested = s->stream == s->requested_stream && req->priv.command.flags & SUBMIT_SENT;
+
+    return req->priv.command.share.amendment && !is_requested;
+}
+
 /* Takes what waits into one frame, at most as much as one entry holds. */
 static int take_frame(struct replica *r, struct frame_in_making *f)
 {
@@ -139,9 +148,7 @@ static int take_frame(struct replica *r, struct frame_in_making *f)
             break;
         submit_take(s);
         request_push(&f->taken, req);
-        /* Only once for each command, so that it gets through a slow network too. */
-        if (req->priv.command.share.amendment && !(req->priv.command.flags & SUBMIT_SENT))
-            f->refuse_if_late = true;
+        f->refuse_if_late = f->refuse_if_late || must_not_be_late(s, req);
         f->left_ms[f->n] = left_ms(req);
         f->len[f->n++] = (uint32_t)len;
         f->oldest = f->oldest ? f->oldest : first_not_refused(req);
@@ -164,6 +171,7 @@ static bool send_frame(struct replica *r, struct frame_in_making *f)
     forward.len = f->len;
     forward.sent_ms = clock_realtime_ns() / 1000000;
     forward.refuse_if_late = f->refuse_if_late;
+    forward.is_requested = s->stream == s->requested_stream;
     m.kind_case = QFS__PEER_MESSAGE__KIND_FORWARD;
     m.forward = &forward;
     s->position += f->n;
@@ -236,11 +244,12 @@ static void on_restart(struct replica *r, const Qfs__ForwardRestart *m)
     if (m->term != s->term || m->stream != s->stream)
         return;
     s->broken = true;
-    if (!r->id.is_reader)
-        return;
-    pause_reader(s);
-    if (m->newest > s->stream && m->newest < INT64_MAX)
-        s->stream = m->newest;
+    if (r->id.is_reader) {
+        pause_reader(s);
+        if (m->newest > s->stream && m->newest < INT64_MAX)
+            s->stream = m->newest;
+    }
+    s->requested_stream = s->stream + 1;
 }
 
 bool forward_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m)

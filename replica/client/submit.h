@@ -73,6 +73,7 @@ struct submit {
     uint64_t term;               /* its term */
     uint64_t stream;             /* number of the stream to it; begins at `nonce` */
     uint64_t position;           /* commands sent in it */
+    uint64_t requested_stream;   /* the one that follows the leader's last ForwardRestart */
     bool broken;                 /* a new stream is due */
     unsigned restarts;           /* a reader: so often the leader has asked for one lately, */
     int64_t paused_until_ns;     /* and so nothing is sent before this time */

@@ -204,10 +204,16 @@ static bool judge_transit(const struct inboxes *in, struct inbox *box, const Qfs
     if (f->sent_ms <= 0)
         return false;
     transit_ms = in->wall_ms - f->sent_ms;
-    if (box->was_late || transit_ms < box->transit_ms)
+    if (box->was_late && f->is_requested) {
+        box->was_late = false;
         box->transit_ms = transit_ms;
-    box->was_late = f->refuse_if_late && transit_ms > box->transit_ms + allowed_ms;
-    return box->was_late;
+    }
+    if (transit_ms < box->transit_ms)
+        box->transit_ms = transit_ms;
+    if (!f->refuse_if_late || transit_ms <= box->transit_ms + allowed_ms)
+        return false;
+    box->was_late = true;
+    return true;
 }
 
 enum inbox_verdict inbox_take(struct inboxes *in, uint32_t from, bool reader, const Qfs__Forward *f, const uint8_t *payload, size_t len)

@@ -48,7 +48,7 @@ struct inbox {
     uint64_t next;       /* position in it of the next command to come */
     bool lost;           /* something of the stream is missing: nothing more is taken from it */
     int64_t transit_ms;  /* of the quickest frame, including the difference of the two clocks */
-    bool was_late;       /* a frame was refused for that. A clock may have moved, so the next stream measures again */
+    bool was_late;       /* a frame was refused for that. A clock may have moved, so the requested stream measures again */
     struct inbox_command *head, *tail; /* owned; in order. `tail` counts only with a `head` */
     size_t bytes, n;     /* bytes: with the struct of each command */
     bool of_reader;      /* it changes only while the inbox is empty */

@@ -331,6 +331,7 @@ static enum inbox_verdict frame_after(int64_t transit_ms, bool refuse_if_late, u
 static void a_delayed_commit_is_asked_for_again_whatever_the_clocks_say(void **state)
 {
     (void)state;
+    timing.is_requested = true;
     for (int64_t skew_ms = -60000; skew_ms <= 60000; skew_ms += 60000) {
         inbox_reset(&in, TERM);
         assert_int_equal(frame_after(skew_ms, true, 1, 0), skew_ms > 0 ? INBOX_RESTART : INBOX_TAKEN);
@@ -343,6 +344,16 @@ static void a_delayed_commit_is_asked_for_again_whatever_the_clocks_say(void **s
     }
 }
 
+static void so_is_one_that_was_repeated_during_the_same_cut(void **state)
+{
+    (void)state;
+    assert_int_equal(frame_after(3000, true, 1, 0), INBOX_RESTART);
+    assert_int_equal(frame_after(2000, false, 2, 0), INBOX_TAKEN);
+    assert_int_equal(frame_after(1000, true, 3, 0), INBOX_RESTART);
+    timing.is_requested = true;
+    assert_int_equal(frame_after(1000, true, 4, 0), INBOX_TAKEN);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -350,6 +361,7 @@ int main(int argc, char **argv)
         TEST(frames_that_continue_the_stream_are_taken),
         TEST(a_repeated_frame_is_taken_once),
         TEST(a_delayed_commit_is_asked_for_again_whatever_the_clocks_say),
+        TEST(so_is_one_that_was_repeated_during_the_same_cut),
         TEST(a_frame_that_comes_too_early_ends_the_stream),
         TEST(a_new_stream_replaces_what_waits_of_the_old_one),
         TEST(a_new_stream_must_come_from_its_beginning),
