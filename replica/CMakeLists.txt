@@ -104,6 +104,7 @@ add_library(qfs_replica STATIC
     net/frame.c
     net/link.c
     net/listen.c
+    net/lookup.c
     net/peer.c
     net/peer_hello.c
     net/peer_in.c

@@ -5,13 +5,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <netdb.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "replica/net/address.h"
+#include "replica/net/lookup.h"
 #include "replica/replica.h"
 #include "store/base/err.h"
 #include "store/base/failpoint.h"
@@ -30,8 +30,7 @@ struct wire {
     struct wire_hooks hooks;
     uv_tcp_t tcp;                  /* of the attempt under way, or connected */
     bool open;                     /* `tcp` is a handle that must be closed */
-    uv_getaddrinfo_t lookup;
-    bool looking;                  /* `lookup` is under way */
+    struct lookup *lookup;         /* while it is under way */
     uint64_t resolved_ms;          /* by uv_now: when the addresses were known */
     uv_connect_t connecting;
     struct sockaddr_storage addresses[ADDRESSES_MAX + 1]; /* the first silent one comes again at the end */
@@ -74,7 +73,7 @@ static void wire_free(struct wire *c)
 
 static void finish(struct wire *c)
 {
-    if (c->open || c->looking)
+    if (c->open)
         return;
     if (c->closed)
         c->closed(c->closed_data);
@@ -97,11 +96,12 @@ void wire_close(struct wire *c, void (*closed)(void *data), void *data)
     c->closing = true;
     c->closed = closed;
     c->closed_data = data;
-    if (c->looking)
-        uv_cancel((uv_req_t *)&c->lookup); /* or it ends by itself */
+    if (c->lookup)
+        lookup_cancel(c->lookup);
+    c->lookup = NULL;
     if (c->open && !uv_is_closing((uv_handle_t *)&c->tcp))
         uv_close((uv_handle_t *)&c->tcp, tcp_closed_cb);
-    if (!c->open && !c->looking) { /* nothing to wait for, but the callback comes later all the same */
+    if (!c->open) { /* nothing to wait for, but the callback comes later all the same */
         if (uv_tcp_init(c->loop, &c->tcp) == 0) {
             c->open = true;
             c->tcp.data = c;
@@ -118,7 +118,6 @@ static struct wire *wire_new(uv_loop_t *loop)
 
     if (c) {
         c->loop = loop;
-        c->lookup.data = c;
         c->connecting.data = c;
     }
     return c;
@@ -362,12 +361,12 @@ size_t wire_queued(const struct wire *c)
 
 bool wire_is_resolving(const struct wire *c)
 {
-    return c->looking;
+    return c->lookup != NULL;
 }
 
 int64_t wire_time_left_ms(const struct wire *c, int64_t limit_ms)
 {
-    return c->looking ? limit_ms : limit_ms - (int64_t)(uv_now(c->loop) - c->resolved_ms);
+    return c->lookup ? limit_ms : limit_ms - (int64_t)(uv_now(c->loop) - c->resolved_ms);
 }
 
 bool wire_was_made(const struct wire *c)
@@ -493,20 +492,15 @@ void wire_prefer_ip4(struct wire *c)
     c->ip4_first = true;
 }
 
-static void lookup_cb(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
+static void resolved_cb(void *data, const char *error, const struct addrinfo *list)
 {
-    struct wire *c = req->data;
+    struct wire *c = data;
 
-    c->looking = false;
+    c->lookup = NULL;
     c->resolved_ms = uv_now(c->loop);
     take_addresses(c, list);
-    uv_freeaddrinfo(list);
-    if (c->closing) {
-        finish(c);
-        return;
-    }
-    if (status)
-        snprintf(c->error, sizeof c->error, ADDRESS_UNRESOLVED ": %s", uv_strerror(status));
+    if (error)
+        snprintf(c->error, sizeof c->error, ADDRESS_UNRESOLVED ": %s", error);
     try_next(c);
 }
 
@@ -524,7 +518,6 @@ static int begin_literal(struct wire *c)
 
 int wire_connect(uv_loop_t *loop, const char *address, bool insecure, const struct tls_side *side, const struct wire_hooks *hooks, struct wire **out)
 {
-    const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
     struct address a;
     struct wire *c;
     int err = address_parse(address, &a);
@@ -543,10 +536,8 @@ int wire_connect(uv_loop_t *loop, const char *address, bool insecure, const stru
     }
     if (address_literal(&a, &c->addresses[0]))
         err = begin_literal(c);
-    else if (uv_getaddrinfo(loop, &c->lookup, lookup_cb, a.host, a.port, &hints))
-        err = QE_INVAL;
-    else
-        c->looking = true;
+    else if (!(c->lookup = lookup_start(loop, &a, resolved_cb, c)))
+        err = QE_NOMEM;
     if (err) {
         wire_free(c);
         return err;

@@ -81,6 +81,15 @@ teardown() {
     fails_with "$text" q init "$QFS_ROOT/dnone" --join-file "$QFS_ROOT/reader.token" --listen 10.77.0.1:7405
 }
 
+@test "a daemon that stops waits for no lookup" {
+    name_servers 127.0.0.53
+    RES_OPTIONS='timeout:30 attempts:5' start r --timeout 1s
+    wait_until 60 grep -q 'the name server is slow or silent' "$QFS_ROOT/outputr"
+    unmount "$QFS_ROOT/mr" at 1
+    within 60 flock "$QFS_ROOT/dr/lock" true
+    wait_until 5 grep -q 'mount: stopped' "$QFS_ROOT/outputr"
+}
+
 @test "a slow resolver only delays members, and their log says so" {
     silence_first_server
     start 2
