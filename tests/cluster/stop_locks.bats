@@ -68,6 +68,15 @@ successor() {
     done
 }
 
+@test "--end-holders lets a job of quorumfs lock write to the tree in its grace" {
+    job "sleep 1; echo clean >$M2/$T.result; exit" "$QUORUMFS" lock "$M2/.quorum/locks/$T" --grace 50s --
+    successor ".quorum/locks/$T"
+    "$QUORUMFS" stop --end-holders 60s "$M2"
+    on 2 daemon_gone 0
+    becomes jobs next cat said
+    holds "$M1/$T.result" 'clean\n'
+}
+
 @test "--end-holders lets a child without the descriptor finish its writes, and spares others" {
     write_on 1 "$T.other" old
     actor_start A
