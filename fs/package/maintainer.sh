@@ -4,7 +4,7 @@ set -e
 [ ! -d /run/systemd/system ] || systemctl --system daemon-reload || true
 
 # A stopped unit leaves a placeholder on /mnt/NAME, on which all calls fail. One below a running daemon stays.
-[ "$1" = remove ] && [ -r /proc/self/mounts ] || exit 0
+{ [ "$1" = remove ] || [ "$1" = purge ]; } && [ -r /proc/self/mounts ] || exit 0
 awk '$2 ~ "^/mnt/[^/]+$" { top[$2] = $3 }
     END { for (point in top) if (top[point] == "fuse.quorumfs-down") print point }' /proc/self/mounts |
     while read -r point; do

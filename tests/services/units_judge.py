@@ -140,6 +140,9 @@ def removal_leaves_no_placeholder(machine: Machine) -> None:
     machine.run("systemctl stop quorumfs@missing")
     assert DEAD in machine.call("ls /mnt/missing").stderr
     machine.run("dpkg -r quorumfs && ls /mnt/missing /mnt/q/app/config")
+    machine.run("systemctl stop quorumfs@q")
+    assert DEAD in machine.call("ls /mnt/q").stderr
+    machine.run("dpkg -P quorumfs && ls /mnt/q")
 
 
 STEPS = (
