@@ -64,6 +64,7 @@ add_library(qfs_replica STATIC
     dir/writer.c
     fleet/blank.c
     fleet/contacts.c
+    fleet/delays.c
     fleet/fleet.c
     fleet/port.c
     fleet/reader.c

@@ -5,6 +5,7 @@
  *   routing.c      a member: mail of readers to the leader, and the way back
  *   reports.c      what the followers of this machine have reported
  *   status_poll.c  a member: asks all readers how they are
+ *   delays.c       what any user and any reader may know of those reports
  *   seen.c         a member: when each reader was last heard of
  *   reader.c       a reader: entries go to its store, and its side of common/upstream.h
  *   reader_life.c  a reader: its start, its timers, its status
@@ -66,6 +67,7 @@ struct fleet_status_poll {
     bool is_cut;                        /* likewise */
     uint32_t silent[STORE_MEMBERS_MAX]; /* the members whose reports have not */
     size_t n_silent;
+    size_t n_askers; /* readers that wait for the delays */
 };
 
 enum { FLEET_REPORTS_MAX = 48, FLEET_OVERFLOWS_MAX = 16 }; /* all of them fit the head of a frame */
@@ -190,7 +192,11 @@ void status_poll_take(struct replica *r, const Qfs__Mail *mail, const Qfs__Prese
 void status_poll_answer_member(struct replica *r, const Qfs__StatusPoll *call);
 void status_poll_take_member(struct replica *r, uint32_t from, const Qfs__Presence *presence,
                              struct store_bytes tokens);
+void status_poll_take_delays(struct replica *r, const Qfs__Presence *presence,
+                             struct store_bytes delays); /* on a reader */
 void status_poll_close(struct replica *r);
+int delays_reduce(struct buf *reports); /* from .quorum/followers to .quorum/delays */
+void delays_serve_reader(struct replica *r, uint32_t reader, const Qfs__StatusPoll *call);
 void reports_load(struct replica *r);
 void reports_save(struct replica *r);
 void reports_fini(struct replica *r);

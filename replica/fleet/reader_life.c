@@ -185,6 +185,7 @@ void fleet_reader_step(struct replica *r)
     life_news_take(r, now);
     keepalive_step(r, now);
     barrier_step(r);
+    status_poll_step(r, now);
 }
 
 /* The members are in the database, so of those only the parent is noted. */

@@ -36,13 +36,26 @@ static bool has_departed(const struct fleet_report *x)
     return follower_life_of(state_of(x), 0) == FOLLOWER_DEPARTED;
 }
 
+/* One with a delay may come back to changes that still wait, so `rollback --now` has to know it. */
+static bool is_gone(const struct fleet_report *x)
+{
+    enum { DELAY = 5 }; /* fields behind the state */
+    const char *field = state_of(x);
+
+    for (int i = 0; i < DELAY && *field; i++) {
+        field = strchrnul(field, '\t');
+        field += *field != 0;
+    }
+    return has_departed(x) && strtoll(field, NULL, 10) <= 0;
+}
+
 /* A follower that has died in its check or reload must not hold up `publish --wait` for a day. */
 static void drop_old(struct fleet_reports *all, int64_t now_ns)
 {
     for (size_t i = all->n; i-- > 0;) {
         const struct fleet_report *x = &all->list[i];
 
-        if (now_ns - x->at_ns > (has_departed(x) ? DEPARTED_NS : KEPT_NS))
+        if (now_ns - x->at_ns > (is_gone(x) ? DEPARTED_NS : KEPT_NS))
             drop(all, i);
         else if (now_ns - x->at_ns > DEAD_NS && !strncmp(state_of(x), "busy\t", strlen("busy\t")))
             memcpy(state_of(x), "lost", strlen("lost"));
@@ -92,7 +105,7 @@ int replica_report(struct replica *r, uint32_t uid, const char *line)
     if (line[name_len] && all->n < room) {
         all->list[all->n++] = (struct fleet_report){.uid = uid, .at_ns = now_ns, .line = copy};
         copy = NULL;
-    } else if (line[name_len]) {
+    } else if (line[name_len] && follower_life_of(line + name_len + 1, 0) != FOLLOWER_DEPARTED) {
         note_overflow(all, uid, now_ns);
         err = QE_NOSPC;
     }
@@ -143,9 +156,10 @@ void reports_save(struct replica *r)
 
     pthread_mutex_lock(&r->fleet.lock);
     for (const struct fleet_report *x = all->list; x < all->list + all->n; x++)
-        if (!has_departed(x))
-            (void)buf_printf(&text, "%" PRIu32 " %.*slost%s\n", x->uid,
-                             (int)(state_of(x) - x->line), x->line, strchrnul(state_of(x), '\t'));
+        if (!is_gone(x))
+            (void)buf_printf(&text, "%" PRIu32 " %.*s%s%s\n", x->uid, (int)(state_of(x) - x->line),
+                             x->line, has_departed(x) ? "departed" : "lost",
+                             strchrnul(state_of(x), '\t'));
     pthread_mutex_unlock(&r->fleet.lock);
     if (text.len)
         (void)dir_write_file(r->dir.path, REPORTS_FILE, text.data, text.len, &why);

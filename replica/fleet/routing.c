@@ -92,6 +92,8 @@ static void open_mail(struct replica *r, uint32_t top, const Qfs__Mail *mail, co
         return;
     if (m->kind_case == QFS__PEER_MESSAGE__KIND_PRESENCE)
         status_poll_take(r, mail, m->presence);
+    else if (m->kind_case == QFS__PEER_MESSAGE__KIND_STATUS_POLL && note_route(r, top, mail))
+        delays_serve_reader(r, mail->path[0], m->status_poll);
     else if (note_route(r, top, mail) &&
              !copy_message(r, &(struct copy_asker){.member = mail->path[0]}, m) &&
              (!(kinds & STORE_INVITE_READ_ONLY) || only_asks(m)) &&

@@ -1,6 +1,7 @@
 /* The status poll. A member asks all readers how they are, and each answers by mail. One poll is
  * under way at a time, and serves all requests that came before it began. If one of them wants
- * the reports of followers, the other members answer too. */
+ * the reports of followers, the other members answer too. A reader asks only the leader, and only
+ * for the delays (delays.c). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,7 +17,8 @@
 enum { REPORTS_BYTES_MAX = 64 << 20 }; /* a machine whose reports do not fit counts as away */
 
 static const int64_t WAIT_NS = SECOND;
-static const int64_t GRACE_NS = 200000000; /* for a machine that has only just connected */
+static const int64_t LEADER_WAIT_NS = 3 * SECOND; /* it may have to end another poll first */
+static const int64_t GRACE_NS = 200000000;        /* for a machine that has only just connected */
 
 void replica_poll_status(struct replica *r, struct replica_status_poll *poll)
 {
@@ -28,7 +30,7 @@ void replica_poll_status(struct replica *r, struct replica_status_poll *poll)
     poll->reports = poll->uses = (struct buf){0};
     request_begin(&poll->req, 0);
     pthread_mutex_lock(&f->lock);
-    err = r->id.is_reader ? QE_PERM : f->closed ? QE_SHUTDOWN : 0;
+    err = r->id.is_reader && !poll->only_delays ? QE_PERM : f->closed ? QE_SHUTDOWN : 0;
     if (!err) {
         request_push(&f->status_poll.waiting, &poll->req);
         f->status_poll.reports_wanted |= poll->wants_reports;
@@ -138,6 +140,7 @@ static void end(struct fleet_status_poll *poll, int err)
         }
         if (out->list && out->wants_reports &&
             (copy_reports(poll, &out->reports) ||
+             (out->only_delays && delays_reduce(&out->reports)) ||
              (poll->uses.len && buf_append(&out->uses, poll->uses.data, poll->uses.len))))
             req->cb(req, QE_NOMEM, 0, 0);
         else
@@ -244,6 +247,35 @@ static void begin(struct replica *r, int64_t now_ns)
     status_poll_answer_member(r, &call);
 }
 
+/* A leader of an older release does not answer, and so counts as away. */
+static void ask_leader(struct replica *r, int64_t now_ns)
+{
+    struct fleet_status_poll *poll = &r->fleet.status_poll;
+    Qfs__StatusPoll call = QFS__STATUS_POLL__INIT;
+    const uint32_t leader = r->up->leader(r);
+
+    take_waiting(&r->fleet, false);
+    poll->list = calloc(1, sizeof *poll->list);
+    poll->silent[poll->n_silent++] = leader;
+    poll->until_ns = now_ns + LEADER_WAIT_NS;
+    call.number = poll->number = (uint64_t)now_ns;
+    if (!poll->list)
+        end(poll, QE_NOMEM);
+    else if (!leader || r->up->send(r, leader, MESSAGE(STATUS_POLL, status_poll, &call), NULL, 0))
+        end(poll, 0);
+}
+
+void status_poll_take_delays(struct replica *r, const Qfs__Presence *presence,
+                             struct store_bytes delays)
+{
+    struct fleet_status_poll *poll = &r->fleet.status_poll;
+
+    if (!poll->list || presence->number != poll->number)
+        return;
+    poll->n_silent = 0;
+    end(poll, delays.len ? buf_append(&poll->reports, delays.data, delays.len) : 0);
+}
+
 /* Whether all have answered that have a connection. `publish --wait` asks again and again, and one
  * machine that is down must not cost it a second each time. */
 static bool has_all_connected(struct replica *r)
@@ -265,10 +297,14 @@ void status_poll_step(struct replica *r, int64_t now_ns)
 
     if (poll->list && now_ns >= poll->until_ns)
         end(poll, 0);
-    if (poll->list && poll->wants_reports && now_ns >= poll->until_ns - WAIT_NS + GRACE_NS &&
-        has_all_connected(r))
+    if (poll->list && poll->wants_reports && !r->id.is_reader &&
+        now_ns >= poll->until_ns - WAIT_NS + GRACE_NS && has_all_connected(r))
         end(poll, 0);
-    if (!poll->list && atomic_load(&poll->wanted))
+    if (poll->list || !atomic_load(&poll->wanted))
+        return;
+    if (r->id.is_reader)
+        ask_leader(r, now_ns);
+    else
         begin(r, now_ns);
 }
 

@@ -300,6 +300,19 @@ commit_unseen() {
     is_undone
 }
 
+@test "rollback --now on a reader is refused only if a follower still delays a change" {
+    local dir=$QFS_ROOT/mr2/$T
+    reader_join r2 "$(reader_line)" >/dev/null && readers_start r2
+    for n in 2 3; do echo "$n" >"$dir/conf"; done
+    quorumfs rollback "$dir" --now
+    follow 2 --delay 1h
+    becomes followers '1 0 0 0 0' counts
+    for n in 4 5; do echo "$n" >"$dir/conf"; done
+    run quorumfs rollback "$dir" --now
+    [[ $status == 1 && $output == *'a delayed follower has not taken yet'* ]]
+    same content "$(<"$S/live2/conf")" 2
+}
+
 @test "who cannot ask the followers publishes nothing, and reports are bounded" {
     local before file=$QFS_ROOT/m3/.quorum/followers
     before=$(revision)

@@ -43,6 +43,21 @@ await_sweep() {
     same logged "$(grep -c "\"$K/f\" has become a directory" "$MNT.log")" 3
 }
 
+@test "rollback undoes the edit before a lock, and asks if there was one during it" {
+    local name
+    for name in f f/lock; do
+        echo bad >f
+        ctl lock "$K/$name" true
+        comes_back f
+        "$QUORUMFS" rollback "$T/f"
+        same content "$(<f)" value
+    done
+    ctl lock "$K/f" -- sh -c "echo bad >'$T/f/.value'"
+    comes_back f
+    run "$QUORUMFS" rollback "$T"
+    [[ $status == 1 && $output == *'name the revision'* && -f f ]]
+}
+
 @test "it comes back only when the last candidate of an election is gone, also after a compaction" {
     local first second
     first=$(grant) second=$(grant)

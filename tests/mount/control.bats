@@ -58,6 +58,7 @@ config/timeout 444 file
 config/tls-ca 444 file
 config/tls-cert 444 file
 config/tls-key 444 file
+delays 444 file
 followers 622 file
 hash 444 file
 health 444 file

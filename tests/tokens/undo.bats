@@ -28,13 +28,15 @@ follow_late() { # follow_late PATH OPTION...
 
 edit() { env -C "$D" BAD="$S/bad" sh -c "$1"; }
 files_of() { (cd "$1" && find . -mindepth 1 -printf '%p %m %l\n' -type f -exec cksum {} \; | sort); }
+as_user() { setpriv --reuid 1234 --regid 1234 --clear-groups "$QFS_ROOT/program" "$@"; }
+compact_all() { quorumfs compact "$(<"$M1/.quorum/revision")" --mount "$M1"; }
 is_spared() { same "the follower's files" "$(files_of live)" "$(files_of good)"; }
 
-# is_refused ARGUMENT...: by rollback --now, whose words are in the file `said`.
+# is_refused ARGUMENT...: by rollback --now, whose words are in the file `said`. ROLLER runs it.
 is_refused() {
     local before status=0
     before=$(<"$M1/.quorum/revision")
-    quorumfs rollback "$@" --now 2>said || status=$?
+    "${ROLLER:-quorumfs}" rollback "$@" --now 2>said || status=$?
     cat said
     same 'status and revision' "$status $(<"$M1/.quorum/revision")" "1 $before"
     grep -q 'taken yet, so choose' said
@@ -73,14 +75,88 @@ take_first_advice() {
     take_first_advice
 }
 
-@test "a user who may not ask the followers is told that older changes are delivered" {
-    install -m 755 "$QUORUMFS" "$QFS_ROOT/program"
+@test "a user who may not run rollout is refused only if a follower still delays a change" {
     chown -R 1234 "$D"
+    edit 'echo 2 >site; echo 3 >site'
+    as_user rollback "$D" --now 2>said
+    same doubts "$(grep -c 'cannot ask' said)" 0
+    same content "$(<"$D/site")" 2
+    edit 'echo good >site'
+    follow_late "$D"
+    edit 'cp $BAD site'
+    as_user rollback "$D" --now -n
+    edit 'chmod 640 site'
+    ROLLER=as_user is_refused "$D"
+    grep 'a delayed follower has not' said
+    take_first_advice
+}
+
+@test "the file delays names no follower, and no path that its reader could not find" {
+    local path
+    mkdir -m 700 "$D/shut"
+    mkdir -m 711 "$D/unlisted"
+    mkdir "$D"/{shut,unlisted}/secret
+    for path in shut shut/secret unlisted/secret gone/secret; do
+        printf 'secret%s\tdue\t%s\t5\t6\t7\t60\t9\tsecret\t%s%%0A\n' "$path" "$T/conf/$path" "$T/link" >"$M1/.quorum/followers"
+    done
+    printf 'prompt\truns\t%s\t5\t6\t7\t0\t0\t\n' "$T/db" >"$M1/.quorum/followers"
+    setpriv --reuid 1234 --regid 1234 --clear-groups cat "$M1/.quorum/delays" >seen
+    same lines "$(grep -F "$T/" seen | cut -f1-3,5- | sort -u)" \
+        "$(printf '1\t\t0\t\tdue\t%s\t5\t0\t7\t60\t0\t\n' "$T"/{conf/gone,conf/unlisted,link})"
+}
+
+@test "after a compaction a quiet path is no obstacle, but an older change is" {
+    local steps
+    follow_late "$D"
+    edit 'touch ../elsewhere'
+    for steps in 'cp $BAD site' 'chmod 640 site' 'mv site moved' 'ln -s site link'; do
+        compact_all
+        edit 'cp $BAD other'
+        quorumfs rollback "$D" --now --wait
+        edit "$steps"
+        compact_all
+        edit 'cp $BAD other'
+        is_refused "$D"
+        grep "is compacted.* quorumfs rollback $D [0-9]*\$" said
+        is_spared
+        quorumfs publish good "$D" --now --wait
+    done
+}
+
+@test "a token that is younger than the follower's copy is no obstacle" {
+    follow_late "$D"
+    quorumfs token create "$T-new" --publish "$T" -o new --mount "$M1"
+    edit 'cp $BAD site'
+    quorumfs rollback "$T/conf" --now --wait --token-file new 2>said
+    grep 'still delays a removal' said
+    is_spared
+}
+
+@test "a follower that cron runs with a delay counts, and rollout does not show it" {
+    once() { quorumfs follow "$D" live --plain --state state --delay 1h --once; }
+    once
     edit 'cp $BAD site'
     quorumfs rollback "$D" --now
-    edit 'cp $BAD other'
-    setpriv --reuid 1234 --regid 1234 --clear-groups "$QFS_ROOT/program" rollback "$D" --now 2>said
-    grep 'cannot ask all followers' said
+    once
+    edit 'cp $BAD site; chmod 640 site'
+    same 'its words' "$(once 2>&1 >/dev/null)" ''
+    quorumfs rollout "$D" | grep 'nobody follows it'
+    is_refused "$D"
+    eval "$(grep -om1 'quorumfs rollback .*' said)"
+    once
+    is_spared
+}
+
+@test "a change that is older than the delay still waits if a later one has started the delay anew" {
+    is_older() { (($(date +%s%N) > $1 + $2 * 1000000000)); }
+    local began
+    quorumfs follow "$D" live --plain --state state --delay 6s --once
+    began=$(date +%s%N)
+    edit 'cp $BAD site'
+    wait_until 10 is_older "$began" 3
+    edit 'chmod 640 site'
+    wait_until 10 is_older "$began" 8
+    is_refused "$D"
 }
 
 @test "the rollback of one file delivers no change of another one" {
@@ -109,8 +185,8 @@ take_first_advice() {
     ends_with 2 'given as the token file' quorumfs rollback "$D" --to 5
 }
 
-# bats test_tags=slow
-@test "after random edits, rollback --now leaves a delayed follower as it was, or refuses" {
+# random_edits ROLLBACK...: that command undoes them.
+random_edits() {
     local round n steps before undone=0 refused=0 names=(site other new) tools=(
         'cp $BAD $f' 'echo $$ >>$f' 'sed -i s/o/x/ $f' 'chmod 640 $f' 'mv $f $f.bak' 'rm $f' ': >$f'
         'install -m 600 $BAD $f' 'rsync -I $BAD $f' 'cp $f t; sed -i s/o/x/ t; mv t $f' 'ln -sf none $f'
@@ -128,7 +204,7 @@ take_first_advice() {
         edit "$steps true" </dev/null
         [ "$(files_of "$D")" != "$(files_of good)" ] || continue
         before=$(<"$M1/.quorum/revision")
-        if quorumfs rollback "$D" --now --wait; then
+        if "$@"; then
             undone=$((undone + 1))
         else
             refused=$((refused + 1))
@@ -139,4 +215,18 @@ take_first_advice() {
         is_spared
     done
     ((undone > 0 && refused > 0))
+}
+
+# bats test_tags=slow
+@test "after random edits, rollback --now leaves a delayed follower as it was, or refuses" {
+    random_edits quorumfs rollback "$D" --now --wait
+}
+
+# bats test_tags=slow
+@test "that holds for an ordinary user too" {
+    edit() { env -C "$D" BAD="$S/bad" setpriv --reuid 1234 --regid 1234 --clear-groups sh -c "$1"; }
+    undo() { as_user rollback "$D" --now && rollout_says '1 runs it'; }
+    chown -R 1234:1234 "$D"
+    good=$(<"$M1/.quorum/revision")
+    random_edits undo
 }

@@ -12,6 +12,7 @@
 #include "fs/cmd/files/save.h"
 #include "fs/cmd/files/spare.h"
 #include "store/base/units.h"
+#include "store/keys.h"
 
 enum {
     CHANGES_MAX = 10000, /* that are looked at, and turn out to be none */
@@ -370,6 +371,43 @@ static int describe(struct history *h, const struct extent *x, struct last_chang
     return status || out->choices || out->emptied ? status : check_writer(h, x, out);
 }
 
+/* ---- A file that has stepped aside for one of etcd's locks ---- */
+
+/* The other path of a rename to or from .value that the cluster has made for a key; else NULL. */
+static const char *moved_file(const struct event *e, bool comes_back)
+{
+    const char *value = comes_back ? e->old_path : e->path;
+    const char *slash = e->old_path ? strrchr(value, '/') : NULL;
+
+    if (!slash || strcmp(slash + 1, STORE_KV_VALUE) != 0 || strcmp(e->cause, STORE_CAUSE_KEY) != 0)
+        return NULL;
+    return comes_back ? e->path : e->old_path;
+}
+
+/* The return of a file is one change with its step aside, and so mostly none. If something else
+ * has changed in between, the user has to choose. */
+static int add_step_aside(struct history *h, struct extent *x)
+{
+    const char *file = NULL;
+
+    for (size_t i = x->first; !file && i < x->end; i++)
+        file = moved_file(&h->events.list[i], true);
+    for (size_t at = x->end; file && at < x->end + CHANGES_MAX; at++) {
+        const int status = read_back(h, at, h->oldest);
+        const char *moved;
+
+        if (status || at == h->events.n)
+            return status;
+        moved = moved_file(&h->events.list[at], false);
+        if (moved && !strcmp(moved, file)) {
+            x->end = events_end_of_revision(&h->events, at);
+            x->is_mixed = true;
+            break;
+        }
+    }
+    return 0;
+}
+
 /* ---- The minute before ---- */
 
 static void add_name(struct client *c, struct earlier_changes *out, const char *name)
@@ -425,6 +463,8 @@ static int search(struct history *h, struct last_change *out, struct earlier_cha
         status = find_extent(h, x.end, &x);
         if (!status)
             status = add_temporary(h, &x, out);
+        if (!status)
+            status = add_step_aside(h, &x);
         if (!status)
             status = is_change(h, x.first, x.end, &found);
         if (!status && found && earlier)

@@ -8,10 +8,10 @@
 
 struct pending_query {
     struct client *c;
-    const char *path; /* of the rollback, */
-    int64_t target;   /* which goes back to this revision */
-    int64_t head;
-    int64_t assumed; /* the revision of a follower whose state is unknown */
+    const char *path;     /* of the rollback, */
+    int64_t target;       /* which goes back to this revision */
+    int64_t oldest, head; /* the log has the revisions behind the first */
+    int64_t assumed;      /* the revision of a follower whose state is unknown */
 };
 
 /* Fails, and prints the commands to choose from, if a delayed follower would get a change that the

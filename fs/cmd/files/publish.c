@@ -252,7 +252,7 @@ static int open_last_change(struct copy *p)
 {
     struct client *c = p->c;
     struct last_change last;
-    int64_t head = 0;
+    int64_t oldest = 0, head = 0;
     struct earlier_changes earlier = {0};
     int status = last_change_find(c, p->path, &last, &earlier);
 
@@ -277,10 +277,13 @@ static int open_last_change(struct copy *p)
     if (!status)
         status = revision_head(c, &head);
     if (!status && c->option[CLIENT_NOW])
+        status = endpoint_status(c, "compacted", &oldest);
+    if (!status && c->option[CLIENT_NOW])
         status = pending_check(
             &(struct pending_query){.c = c,
                                     .path = p->path,
                                     .target = last.before,
+                                    .oldest = oldest,
                                     .head = head,
                                     .assumed = earlier.names ? earlier.before : last.before});
     if (!status)

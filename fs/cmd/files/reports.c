@@ -119,9 +119,10 @@ static bool concerns(struct client *c, const struct follower_report *r, const ch
     return path_is_within(r->path, path) || path_is_within(path, r->path);
 }
 
-int reports_collect(struct client *c, const char *path, struct follower_reports *out)
+static int collect(struct client *c, const char *file, const char *path,
+                   struct follower_reports *out)
 {
-    const char *text = endpoint_read(c, "followers");
+    const char *text = endpoint_read(c, file);
     size_t lines = 1;
 
     *out = (struct follower_reports){0};
@@ -142,4 +143,14 @@ int reports_collect(struct client *c, const char *path, struct follower_reports 
             out->n += concerns(c, r, path);
     }
     return 0;
+}
+
+int reports_collect(struct client *c, const char *path, struct follower_reports *out)
+{
+    return collect(c, "followers", path, out);
+}
+
+int reports_collect_delays(struct client *c, const char *path, struct follower_reports *out)
+{
+    return collect(c, "delays", path, out);
 }

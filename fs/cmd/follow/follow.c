@@ -631,6 +631,8 @@ static int follow_once(struct follower *f)
     if (status)
         return status;
     try_newest(f);
+    if (f->opt.delay_ns) /* for `rollback --now` */
+        report(f, true);
     mirror_sweep(&f->mirror);
     if (f->refusal.len == 0)
         return f->source->vanished

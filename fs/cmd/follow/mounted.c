@@ -338,7 +338,7 @@ static void report(struct source *s, const struct follower_report *r)
     struct mounted *m = (struct mounted *)s;
     const int error = s->c->endpoint ? reports_send(s->c, r) : 0;
 
-    if (error && error != m->report_error)
+    if (error && error != m->report_error && !s->c->option[CLIENT_ONCE]) /* cron mails each word */
         client_warn("quorumfs rollout will not know of this follower: %s",
                     error == ENOSPC
                         ? "this machine has too many followers; let some use an access token"

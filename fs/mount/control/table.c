@@ -11,6 +11,7 @@ static const struct control_row rows[] = {
     {.name = "bookmarks", .mode = S_IFDIR | S_ISVTX | 0777, .view = FS_VIEW_BOOKMARKS},
     {.name = "compact", .mode = S_IFREG | 0644, .read = control__read_compact, .command = control__command_compact},
     {.name = "config", .mode = S_IFDIR | 0555, .read = control__read_config, .command = control__command_config, .child = control__config_child},
+    {.name = "delays", .mode = S_IFREG | 0444, .open = control__open_delays},
     {.name = "followers", .mode = S_IFREG | 0622, .open = control__open_followers, .command = control__command_followers},
     {.name = "hash", .mode = S_IFREG | 0444, .read = control__read_hash},
     {.name = "health", .mode = S_IFREG | 0444, .read = control__read_health},

@@ -72,6 +72,12 @@ int control__read_metrics(const struct service *sv, const char *child, struct bu
 void control__open_readers(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 void control__open_followers(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 void control__open_tokens(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
+void control__open_delays(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
+
+/* ---- delays.c ---- */
+
+/* As control__reply_text, with only what the caller may see of `text`. */
+void control__reply_delays(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi, struct buf *text);
 
 /* ---- holders.c ---- */
 

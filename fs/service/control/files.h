@@ -79,7 +79,12 @@ int control__read_readers_seen(const struct service *sv, const char *child, stru
 int control__command_readers(const struct service *sv, const char *child, const char *line,
                              struct control_command *cmd, struct buf *why);
 
-enum status_poll_file { STATUS_POLL_READERS, STATUS_POLL_FOLLOWERS, STATUS_POLL_TOKENS };
+enum status_poll_file {
+    STATUS_POLL_READERS,
+    STATUS_POLL_FOLLOWERS,
+    STATUS_POLL_TOKENS,
+    STATUS_POLL_DELAYS
+};
 
 /* Makes the content of that file from an answered status poll. */
 int control__print_status_poll(const struct service *sv, enum status_poll_file file,

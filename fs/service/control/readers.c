@@ -41,8 +41,7 @@ int control__print_status_poll(const struct service *sv, enum status_poll_file f
 
     if (file == STATUS_POLL_TOKENS)
         return control__print_tokens(sv, poll, out);
-    if (file ==
-        STATUS_POLL_FOLLOWERS) /* a follower that refuses may be among those that are missing */
+    if (file != STATUS_POLL_READERS) /* a follower that matters may be among the missing ones */
         return poll->is_cut ? QE_FBIG : buf_append(out, poll->reports.data, poll->reports.len);
     for (size_t i = 0; !err && i < poll->n; i++)
         err = append_reader(out, &poll->list[i]);

@@ -24,8 +24,9 @@ struct file {
 static int poll_status(struct request *r, enum status_poll_file file)
 {
     struct answer answer;
-    struct replica_status_poll poll = {.wants_reports = file != STATUS_POLL_READERS};
-    int err = control__members_only(&r->sv, &r->why);
+    struct replica_status_poll poll = {.wants_reports = file != STATUS_POLL_READERS,
+                                       .only_delays = file == STATUS_POLL_DELAYS};
+    int err = poll.only_delays ? 0 : control__members_only(&r->sv, &r->why);
 
     if (err)
         return err;
@@ -46,6 +47,11 @@ static int read_readers(struct request *r)
 static int read_followers(struct request *r)
 {
     return poll_status(r, STATUS_POLL_FOLLOWERS);
+}
+
+static int read_delays(struct request *r)
+{
+    return poll_status(r, STATUS_POLL_DELAYS);
 }
 
 static int read_tokens(struct request *r)
@@ -84,6 +90,7 @@ static int read_snapshot(struct request *r)
 static const struct row rows[] = {
     {"compact", control__read_compact, .command = control__command_compact},
     {"config", control__read_config, control__command_config, .child = control__config_child},
+    {"delays", .read_slowly = read_delays},
     {"followers", .read_slowly = read_followers},
     {"hash", .read = control__read_hash},
     {"health", .read = control__read_health},

@@ -58,6 +58,28 @@ static void lost_followers_make_room_for_a_new_one(void **state)
     assert_int_equal(replica_report(&member, 7, "of a user\truns"), 0);
 }
 
+static void a_departed_follower_is_kept_only_with_a_delay(void **state)
+{
+    (void)state;
+    assert_int_equal(replica_report(&member, 7, "a\tdeparted\tconf\t1\t2\t3\t0\t0\t"), 0);
+    assert_int_equal(replica_report(&member, 7, "b\tdeparted\tconf\t1\t2\t3\t60\t0\t"), 0);
+    now_s = 86400;
+    expect_reports("7\t86400\tb\tdeparted\tconf\t1\t2\t3\t60\t0\t\n");
+}
+
+static void a_departed_follower_is_no_overflow(void **state)
+{
+    char line[32];
+
+    (void)state;
+    for (int i = 0; i < FLEET_REPORTS_MAX; i++) {
+        snprintf(line, sizeof line, "n%d\truns", i);
+        assert_int_equal(replica_report(&member, 0, line), 0);
+    }
+    assert_int_equal(replica_report(&member, 0, "cron\tdeparted"), 0);
+    assert_int_equal(member.fleet.reports.overflows[0].until_ns, 0);
+}
+
 static void only_root_withdraws_the_report_of_another_user(void **state)
 {
     (void)state;
@@ -73,6 +95,7 @@ static int forget_all(void **state)
 {
     (void)state;
     reports_fini(&member);
+    member.fleet.reports = (struct fleet_reports){0};
     now_s = 0;
     return 0;
 }
@@ -83,6 +106,8 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_dead_follower_is_lost_for_a_day, forget_all),
         cmocka_unit_test_teardown(lost_followers_make_room_for_a_new_one, forget_all),
+        cmocka_unit_test_teardown(a_departed_follower_is_kept_only_with_a_delay, forget_all),
+        cmocka_unit_test_teardown(a_departed_follower_is_no_overflow, forget_all),
         cmocka_unit_test_teardown(only_root_withdraws_the_report_of_another_user, forget_all),
     };
 
