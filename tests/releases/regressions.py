@@ -42,7 +42,7 @@ CASES = [
     "wait_bad root,service,owner fails,undoes",
     "wait_bad stranger fails",
     "wait_beside_stranger",
-    "undo_now none,0s,1h",
+    "undo_now root,owner none,0s,1h",
     "past_through_link",
     "follow_once root,service mount,token 022,077",
     "built_stays,built_is_no_change root,service mount,token table,top_table,cache,mode",

@@ -202,12 +202,12 @@ wait_good() { # FOLLOWER publish|rollback
     holds "$1/live/conf" 1
 }
 
-undo_now() { # DELAY|none
+undo_now() { # USER DELAY|none
     publish_first mount
     echo 2 >"$T/app/conf"
-    [ "$1" = none ] || follow root --delay "$1"
+    [ "$2" = none ] || follow root --delay "$2"
     echo 3 >"$T/app/conf"
-    quorumfs rollback "$T/app" --now
+    as "$1" quorumfs rollback "$T/app" --now
     holds "$T/app/conf" 2
 }
 

@@ -123,13 +123,20 @@ take_first_advice() {
     done
 }
 
-@test "a token that is younger than the follower's copy is no obstacle" {
-    follow_late "$D"
-    quorumfs token create "$T-new" --publish "$T" -o new --mount "$M1"
+@test "that holds with a token too, and a removal that is compacted gives a warning" {
+    follow_late "$T/conf" --token-file token
+    edit 'touch ../elsewhere'
+    compact_all
     edit 'cp $BAD site'
-    quorumfs rollback "$T/conf" --now --wait --token-file new 2>said
-    grep 'still delays a removal' said
+    quorumfs rollback "$T/conf" --now --wait --token-file token
     is_spared
+    edit 'rm other'
+    compact_all
+    edit 'cp $BAD site'
+    quorumfs rollback "$T/conf" --now -n --token-file token 2>&1 | grep 'still delays a removal'
+    compact_all
+    edit 'chmod 640 site'
+    is_refused "$T/conf" --token-file token
 }
 
 @test "a follower that cron runs with a delay counts, and rollout does not show it" {
