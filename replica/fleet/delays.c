@@ -8,7 +8,7 @@
 #include "replica/member.h"
 #include "replica/tokens/life.h"
 
-enum { ASKERS_MAX = 64, ANSWER_BYTES_MAX = 1 << 20 };
+enum { ANSWER_BYTES_MAX = 1 << 20 };
 enum { ID, AGE = 3, STATE = 5, PATH, COPY, NEWEST, SEEN, DELAY, LINKS = 13, FIELDS };
 
 static int append_line(char *const field[FIELDS], const char *path, size_t len, struct buf *out)
@@ -78,7 +78,6 @@ static void answer(struct replica_request *req, int err, int64_t rev, uint64_t i
     if (!err && !a->poll.is_cut && a->poll.reports.len <= ANSWER_BYTES_MAX)
         (void)routing_send(a->r, a->reader, MESSAGE(PRESENCE, presence, &presence),
                            a->poll.reports.data, a->poll.reports.len);
-    a->r->fleet.status_poll.n_askers--;
     buf_fini(&a->poll.reports);
     buf_fini(&a->poll.uses);
     free(a->poll.list);
@@ -87,7 +86,7 @@ static void answer(struct replica_request *req, int err, int64_t rev, uint64_t i
 
 void delays_serve_reader(struct replica *r, uint32_t reader, const Qfs__StatusPoll *call)
 {
-    struct asker *a = r->fleet.status_poll.n_askers < ASKERS_MAX ? malloc(sizeof *a) : NULL;
+    struct asker *a = malloc(sizeof *a);
 
     if (!a)
         return;
@@ -96,6 +95,5 @@ void delays_serve_reader(struct replica *r, uint32_t reader, const Qfs__StatusPo
         .r = r,
         .reader = reader,
         .number = call->number};
-    r->fleet.status_poll.n_askers++;
     replica_poll_status(r, &a->poll);
 }

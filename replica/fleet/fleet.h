@@ -67,7 +67,7 @@ struct fleet_status_poll {
     bool is_cut;                        /* likewise */
     uint32_t silent[STORE_MEMBERS_MAX]; /* the members whose reports have not */
     size_t n_silent;
-    size_t n_askers; /* readers that wait for the delays */
+    size_t n_askers; /* under fleet.lock: of those that wait, with `only_delays` */
 };
 
 enum { FLEET_REPORTS_MAX = 48, FLEET_OVERFLOWS_MAX = 16 }; /* all of them fit the head of a frame */

@@ -15,6 +15,7 @@
 #include "store/base/units.h"
 
 enum { REPORTS_BYTES_MAX = 64 << 20 }; /* a machine whose reports do not fit counts as away */
+enum { ASKERS_MAX = 64 };              /* anybody may ask for the delays, and each costs a copy */
 
 static const int64_t WAIT_NS = SECOND;
 static const int64_t LEADER_WAIT_NS = 3 * SECOND; /* it may have to end another poll first */
@@ -31,6 +32,8 @@ void replica_poll_status(struct replica *r, struct replica_status_poll *poll)
     request_begin(&poll->req, 0);
     pthread_mutex_lock(&f->lock);
     err = r->id.is_reader && !poll->only_delays ? QE_PERM : f->closed ? QE_SHUTDOWN : 0;
+    if (!err && poll->only_delays && ++f->status_poll.n_askers > ASKERS_MAX)
+        err = QE_AGAIN;
     if (!err) {
         request_push(&f->status_poll.waiting, &poll->req);
         f->status_poll.reports_wanted |= poll->wants_reports;
@@ -50,6 +53,7 @@ static void take_waiting(struct fleet *f, bool closes)
     atomic_store(&f->status_poll.wanted, false);
     f->status_poll.wants_reports = f->status_poll.reports_wanted;
     f->status_poll.reports_wanted = false;
+    f->status_poll.n_askers = 0;
     f->closed = closes;
     pthread_mutex_unlock(&f->lock);
 }
