@@ -57,6 +57,9 @@ is_hidden_today() {
     is_open "$above/" && ! true 2>/dev/null <"$above/"
 }
 
+# Whether an old file was readable then, and is private today.
+is_private_today() { [ -f "$1" ] && is_open "$1" && ! true 2>/dev/null <"$1"; }
+
 # fetch COMMAND VIEW PATH: runs the command on a path below .quorum/VIEW, with its output in $output.
 # It fails only if that path was missing or private. An outage looks the same, but not three times.
 fetch() {
@@ -67,7 +70,12 @@ fetch() {
         wait_for_majority
     done
     check_history
-    if is_open "$quorum/$2$3" || is_hidden_today "$quorum/$2$3"; then die 1 "$error"; fi
+    if is_hidden_today "$quorum/$2$3"; then die 1 "$error"; fi
+    if is_private_today "$quorum/$2$3"; then
+        mkdir -p -- "$state.private" && save "$(marker_of "$3")" waiting || exit
+    elif is_open "$quorum/$2$3"; then
+        die 1 "$error"
+    fi
     return 1
 }
 
@@ -76,6 +84,12 @@ save() { # save FILE TEXT
     sync -- "$state.new"
     mv -- "$state.new" "$1"
 }
+
+# A message that was made private before it could be read has a marker in STATE.private. That holds
+# "waiting", and then the revision that has delivered it.
+marker_of() { echo "$state.private/$(sha256sum <<<"$1" | cut -c-64)"; }
+has_marker() { [ -d "$state.private" ] && [ -e "$(marker_of "$1")" ]; }
+is_waiting() { has_marker "$1" && [[ $(<"$(marker_of "$1")") =~ ^(waiting|$rev)$ ]]; }
 
 # All revisions up to `finished` have been handled, and so have `handled` files of the next one.
 load_state() {
@@ -152,6 +166,7 @@ deliver() { # deliver PATH KIND
         if gets_content "$1"; then return 0; fi
         : >"$output"
     fi
+    if has_marker "$1"; then save "$(marker_of "$1")" "$rev"; fi
     # shellcheck disable=SC2094
     { rm -- "$output"; REVISION=$rev "${handler[@]}"; } <"$output" {events}<&-
     save "$state.position" "$finished $position"
@@ -174,7 +189,7 @@ deliver_all() {
     for name in "${names[@]}"; do
         if [ $# -eq 1 ]; then
             deliver "$1${name%/}" whole
-        elif [ ! -r "$quorum/at/$2$1${name%/}" ]; then
+        elif [ ! -r "$quorum/at/$2$1${name%/}" ] || is_waiting "$1${name%/}"; then
             deliver "$1${name%/}" maybe-unfinished
         fi
     done
@@ -205,6 +220,7 @@ handle_event() { # handle_event LINE
     case $event:$target in
     put:) deliver "$path" maybe-unfinished ;;
     put:*) deliver "$path" whole ;;
+    delete:*) if has_marker "$path"; then rm -- "$(marker_of "$path")"; fi ;;
     mkdir:*) arrived[$path]=named ;;
     attrib:*)
         path=${path%/.}

@@ -152,6 +152,24 @@ start_as_user() {
     prints sub "$(echo \<{1..12}\>)"
 }
 
+@test "a user's subscriber waits for a message that was made private before it came to it" {
+    echo a >topic/a
+    chmod 600 topic/a # as the install of uutils does
+    echo b >topic/b
+    start_as_user sub subscribe.sh "$MNT" "$t/topic" "$S/state" cat
+    prints sub b
+    end_when_idle
+    chmod 644 topic/a
+    start_as_user sub subscribe.sh "$MNT" "$t/topic" "$S/state" cat
+    prints sub 'b a'
+    chmod 600 topic/a
+    chmod 644 topic/a
+    rm topic/a
+    echo c >topic/c
+    prints sub 'b a c'
+    same markers "$(ls "$S/state.private")" ''
+}
+
 @test "a user's subscriber skips no message whose directory was closed later" {
     echo a >topic/a
     chmod 700 topic
