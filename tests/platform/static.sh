@@ -49,4 +49,15 @@ mount --bind /bin/false /usr/bin/getent
 if said=$(quorumfs publish root/conf mnt/refused --owner alice:team 2>&1); then exit 1; fi
 grep 'needs /usr/bin/getent' <<<"$said"
 quorumfs stop mnt
+if said=$(quorumfs mount data mnt 2>&1); then exit 1; fi
+grep 'cannot look up the user "alice"' <<<"$said"
+
+# Without its groups, a client would count among the others, whom this mode allows more.
+quorumfs init data2 --listen 127.0.0.1:7400 --etcd http://127.0.0.1:2379
+quorumfs mount data2 mnt -o allow_other
+install -m 604 -g 6001 root/conf/site mnt/not-team
+[ "$(get /not-team)" = 'port 80' ]
+if said=$(setpriv --reuid 5001 --regid 5001 --clear-groups etcdctl get /not-team 2>&1); then exit 1; fi
+grep 'cannot look up the groups of your user' <<<"$said"
+quorumfs stop mnt
 echo '== the static program works'

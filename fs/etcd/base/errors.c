@@ -77,6 +77,9 @@ static const struct {
       OWN "a password has at most 72 bytes, and a hashed one must be a crypt(3) hash in base64"}},
     {AUTH_HAS_UID,
      {RPC_FAILED_PRECONDITION, OWN "this user has a UID in .etcd-users, so it can have no roles"}},
+    {AUTH_NO_GROUPS,
+     {RPC_FAILED_PRECONDITION, OWN "the member cannot look up the groups of your user: see its "
+                                   "log, or use its Unix socket"}},
     {AUTH_NO_MOVE,
      {RPC_FAILED_PRECONDITION, OWN "quorumfs migrate needs level 6 of the cluster: upgrade all "
                                    "members, then run quorumfs config set level 6"}},

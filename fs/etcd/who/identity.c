@@ -1,5 +1,6 @@
 /* Clients, and the groups that this machine gives to its users. */
 #include <ctype.h>
+#include <errno.h>
 #include <grp.h>
 #include <pwd.h>
 #include <stdlib.h>
@@ -14,6 +15,7 @@ enum { NOGROUP = 65534, ENTRY_SIZE = 16384 };
 struct groups {
     gid_t gid, *list; /* the list is owned */
     size_t n;
+    bool has_failed; /* the user may have others */
 };
 
 struct group_lookup {
@@ -102,21 +104,23 @@ void identity_renew(const struct user *user)
 }
 
 /* A user that the machine does not know has no group of its own. This may wait for a directory
- * service. */
+ * service. Only EIO is a failure: some services give other errors for an unknown user. */
 static void look_up_groups(uint32_t uid, struct groups *out)
 {
     struct passwd entry, *found = NULL;
     char text[ENTRY_SIZE];
+    const int error = getpwuid_r(uid, &entry, text, sizeof text, &found);
     int n = 0;
 
-    *out = (struct groups){.gid = uid == geteuid() ? getegid() : NOGROUP};
-    if (getpwuid_r(uid, &entry, text, sizeof text, &found) || !found)
+    *out =
+        (struct groups){.gid = uid == geteuid() ? getegid() : NOGROUP, .has_failed = error == EIO};
+    if (error || !found)
         return;
     out->gid = entry.pw_gid;
     getgrouplist(entry.pw_name, entry.pw_gid, &(gid_t){0}, &n);
     out->list = calloc((size_t)n + 1, sizeof *out->list);
-    if (out->list && getgrouplist(entry.pw_name, entry.pw_gid, out->list, &n) >= 0)
-        out->n = (size_t)n;
+    out->has_failed = !out->list || getgrouplist(entry.pw_name, entry.pw_gid, out->list, &n) < 0;
+    out->n = out->has_failed ? 0 : (size_t)n;
 }
 
 static bool take_number(const char **text, uint32_t *out)
@@ -137,6 +141,7 @@ int identity_of_setting(const struct who *who, const char *text, struct identity
     char memory[ENTRY_SIZE];
     const char *rest = text;
     uint32_t uid;
+    int error;
     const bool number = take_number(&rest, &uid);
 
     if (number && *rest == ':') {
@@ -145,15 +150,15 @@ int identity_of_setting(const struct who *who, const char *text, struct identity
             return QE_NOENT;
     } else if (number && !*rest) {
         look_up_groups(uid, &groups);
-    } else if (!getpwnam_r(text, &entry, memory, sizeof memory, &found) && found) {
+    } else if (!(error = getpwnam_r(text, &entry, memory, sizeof memory, &found)) && found) {
         uid = entry.pw_uid;
         look_up_groups(uid, &groups);
     } else {
-        return QE_NOENT;
+        return error == EIO ? QE_IO : QE_NOENT;
     }
     *out = identity_new(who, uid, groups.gid, groups.list, groups.n);
     free(groups.list);
-    return *out ? 0 : QE_NOMEM;
+    return !*out ? QE_NOMEM : groups.has_failed && !(*out)->is.privileged ? QE_IO : 0;
 }
 
 static void lookup_run(struct api_job *job, struct store_reader *reader)
@@ -167,14 +172,17 @@ static void lookup_run(struct api_job *job, struct store_reader *reader)
 static void lookup_done(struct api_job *job)
 {
     struct group_lookup *lookup = API_OWNER(job, struct group_lookup, job);
+    struct identity *client = lookup->client;
+    const struct groups *groups = &lookup->groups;
+    const bool is_set = set_groups(client, groups->gid, groups->list, groups->n);
 
-    if (!set_groups(lookup->client, lookup->groups.gid, lookup->groups.list, lookup->groups.n))
-        api_complain(lookup->server,
-                     "the client with uid %u is served without its groups: out of memory",
-                     lookup->client->is.uid);
-    lookup->client->incomplete = false;
+    client->lacks_groups = (!is_set || groups->has_failed) && !client->is.privileged;
+    if (client->lacks_groups)
+        api_complain(lookup->server, "refused the client with uid %u: cannot look up its groups",
+                     client->is.uid);
+    client->incomplete = false;
     lookup->server->review_calls(lookup->server->wire);
-    identity_unref(lookup->client);
+    identity_unref(client);
     free(lookup->groups.list);
     free(lookup);
 }

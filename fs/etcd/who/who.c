@@ -130,7 +130,18 @@ static int by_certificate(struct api_server *server, const struct caller *caller
     return *out ? 0 : QE_NOMEM;
 }
 
-static int by_socket(struct api_server *server, const struct caller *caller, struct identity **out)
+/* A connection outlives a failure of the directory service. */
+static void look_up_again(struct api_server *server, struct caller *caller)
+{
+    struct identity *client = identity_of_account(server, caller->by_socket->is.uid);
+
+    if (!client)
+        return;
+    identity_unref(caller->by_socket);
+    caller->by_socket = client;
+}
+
+static int by_socket(struct api_server *server, struct caller *caller, struct identity **out)
 {
     if (server->who->rules.enabled) {
         api_complain(server, "refused %s: authentication is enabled, and it has given no user name",
@@ -141,8 +152,10 @@ static int by_socket(struct api_server *server, const struct caller *caller, str
         api_complain(server, "refused %s: %s", caller->from, caller->lacks);
         return caller->forbidden ? QE_ACCES : AUTH_NO_NAME;
     }
+    if (caller->by_socket->lacks_groups)
+        look_up_again(server, caller);
     *out = caller->by_socket;
-    return 0;
+    return (*out)->lacks_groups ? AUTH_NO_GROUPS : 0;
 }
 
 bool who_knows(struct api_server *server, struct caller *caller, const char *token)
@@ -185,6 +198,8 @@ int who_still_counts(const struct api_server *server, const struct identity *cli
 
     if (client->revoked)
         return AUTH_BAD_TOKEN;
+    if (client->lacks_groups)
+        return AUTH_NO_GROUPS;
     return (enabled ? !client->is.name : client->is.by_roles) ? AUTH_SWITCHED : 0;
 }
 
@@ -214,6 +229,11 @@ int who_open(struct api_server *server, struct buf *why)
         buf_printf(why,
                    "bad value \"%s\" for etcd-user: this machine has no such user; allowed is "
                    "a name, UID or UID:GID",
+                   name);
+    if (err == QE_IO)
+        buf_printf(why,
+                   "cannot look up the user \"%s\" of etcd-user: repair the name service, or give "
+                   "UID:GID",
                    name);
     return err;
 }

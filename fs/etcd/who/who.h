@@ -16,6 +16,7 @@ struct identity {
     struct api_client is;
     unsigned refs;
     bool incomplete;       /* its groups are being looked up; review_calls tells the end of that */
+    bool lacks_groups;     /* that has failed, so its rights are not known */
     bool revoked;          /* its password or ids have changed, or it was deleted */
     struct rights *rights; /* of its roles; NULL: they were not asked for since a change */
     struct passed_lease *passed; /* permit.c; owned; NULL: none */

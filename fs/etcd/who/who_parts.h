@@ -41,7 +41,8 @@ struct who {
 struct identity *identity_new(const struct who *who, uint32_t uid, uint32_t gid,
                               const uint32_t *groups, size_t n_groups);
 struct identity *identity_ref(struct identity *client);
-/* For NAME, UID or UID:GID. QE_NOENT: this machine has no such name. Waits. */
+/* For NAME, UID or UID:GID. QE_NOENT: this machine has no such name. QE_IO: the lookup has
+ * failed, and *out may still need identity_unref. Waits. */
 int identity_of_setting(const struct who *who, const char *text, struct identity **out);
 /* A user of this machine. It may be incomplete. NULL: out of memory. */
 struct identity *identity_of_account(struct api_server *server, uint32_t uid);

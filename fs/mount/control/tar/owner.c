@@ -27,7 +27,7 @@ static int look_up(struct owner *o, bool is_group, struct buf *room)
 static int find(struct owner *last, bool is_group, char name[UNPACK_OWNER_SIZE], uint32_t *id)
 {
     struct buf room = {0};
-    int err = 0;
+    int err = 0, error = 0;
 
     name[UNPACK_OWNER_SIZE - 1] = 0;
     if (!*name)
@@ -36,7 +36,10 @@ static int find(struct owner *last, bool is_group, char name[UNPACK_OWNER_SIZE],
         memcpy(last->name, name, UNPACK_OWNER_SIZE);
         do
             err = buf_resize(&room, room.len ? 2 * room.len : ENTRY_BYTES);
-        while (!err && look_up(last, is_group, &room) == ERANGE && room.len < ENTRY_BYTES_MAX);
+        while (!err && (error = look_up(last, is_group, &room)) == ERANGE &&
+               room.len < ENTRY_BYTES_MAX);
+        if (error == EIO) /* the archive's number may be another user here */
+            err = QE_IO;
         buf_fini(&room);
     }
     if (!err && last->id != UNPACK_NO_ID)
@@ -47,6 +50,7 @@ static int find(struct owner *last, bool is_group, char name[UNPACK_OWNER_SIZE],
 int owners_by_name(struct owners *o, struct buf *records)
 {
     struct unpack_record r;
+    int err;
 
     for (size_t at = 0; records->len - at >= sizeof r; at += sizeof r + r.len) {
         memcpy(&r, records->data + at, sizeof r);
@@ -54,8 +58,11 @@ int owners_by_name(struct owners *o, struct buf *records)
             break;
         if (r.kind != UNPACK_ENTRY)
             continue;
-        if (find(&o->user, false, r.user, &r.uid) || find(&o->group, true, r.group, &r.gid))
-            return QE_NOMEM;
+        err = find(&o->user, false, r.user, &r.uid);
+        if (!err)
+            err = find(&o->group, true, r.group, &r.gid);
+        if (err)
+            return err;
         memcpy(records->data + at, &r, sizeof r);
     }
     return 0;

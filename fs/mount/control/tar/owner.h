@@ -13,8 +13,8 @@ struct owners { /* the names that were looked up last; zeros at first */
     } user, group;
 };
 
-/* Sets uid and gid in the unpacker's records. 0 or QE_NOMEM. A lookup can wait for a server, so
- * this is not for the FUSE loop. */
+/* Sets uid and gid in the unpacker's records. 0, QE_NOMEM, or QE_IO if a lookup has failed. That
+ * can wait for a server, so this is not for the FUSE loop. */
 int owners_by_name(struct owners *o, struct buf *records);
 
 #endif
