@@ -6,7 +6,6 @@
 
 #include "replica/fleet/fleet.h"
 #include "replica/member.h"
-#include "replica/tokens/life.h"
 
 enum { ANSWER_BYTES_MAX = 1 << 20 };
 enum { ID, AGE = 3, STATE = 5, PATH, COPY, NEWEST, SEEN, DELAY, LINKS = 13, FIELDS };
@@ -16,15 +15,6 @@ static int append_line(char *const field[FIELDS], const char *path, size_t len, 
     return buf_printf(out, "%d\t\t0\t%s\t\t%s\t%.*s\t%s\t0\t%s\t%s\t0\t\n",
                       strcmp(field[ID], "0") != 0, field[AGE], field[STATE], (int)len, path,
                       field[COPY], field[SEEN], field[DELAY]);
-}
-
-/* A member does not remember the delay of an absent follower with a token. */
-static bool may_have_delay(char *const field[FIELDS])
-{
-    const enum follower_life life = follower_life_of(field[STATE], strtoll(field[AGE], NULL, 10));
-
-    return strcmp(field[DELAY], "0") != 0 ||
-           (!strcmp(field[ID], "0") && (life == FOLLOWER_LOST || life == FOLLOWER_DEPARTED));
 }
 
 /* Each link gets a line of its own, since a user may see it and not the path. */
@@ -38,7 +28,7 @@ static int append_report(char *line, struct buf *out)
         field[n++] = strsep(&line, "\t");
     if (n == 2 || (n > STATE && !strcmp(field[STATE], "overflow")))
         return buf_printf(out, "0\t?\n");
-    if (n < LINKS || !may_have_delay(field))
+    if (n < LINKS || !strcmp(field[DELAY], "0"))
         return 0;
     err = append_line(field, field[PATH], strlen(field[PATH]), out);
     for (const char *at = field[LINKS], *end; !err && at && (end = strstr(at, newline));

@@ -8,6 +8,7 @@
 void fleet_init(struct replica *r)
 {
     pthread_mutex_init(&r->fleet.lock, NULL);
+    pthread_mutex_init(&r->fleet.reports.file_lock, NULL);
     recent_init(&r->fleet.reader.recent);
 }
 
@@ -46,6 +47,7 @@ void fleet_fini(struct replica *r)
     reports_fini(r);
     seen_fini(r);
     recent_close(&r->fleet.reader.recent);
+    pthread_mutex_destroy(&r->fleet.reports.file_lock);
     pthread_mutex_destroy(&r->fleet.lock);
 }
 

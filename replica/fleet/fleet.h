@@ -83,6 +83,8 @@ struct fleet_reports {
         uint32_t uid;
         int64_t until_ns;
     } overflows[FLEET_OVERFLOWS_MAX];
+    atomic_bool is_unsaved;    /* a follower with a delay has come, departed or gone */
+    pthread_mutex_t file_lock; /* is taken before fleet.lock */
 };
 
 struct fleet_port {

@@ -36,17 +36,40 @@ static bool has_departed(const struct fleet_report *x)
     return follower_life_of(state_of(x), 0) == FOLLOWER_DEPARTED;
 }
 
-/* One with a delay may come back to changes that still wait, so `rollback --now` has to know it. */
-static bool is_gone(const struct fleet_report *x)
+static int64_t number_of(const struct fleet_report *x, int behind_state)
 {
-    enum { DELAY = 5 }; /* fields behind the state */
     const char *field = state_of(x);
 
-    for (int i = 0; i < DELAY && *field; i++) {
+    for (int i = 0; i < behind_state && *field; i++) {
         field = strchrnul(field, '\t');
         field += *field != 0;
     }
-    return has_departed(x) && strtoll(field, NULL, 10) <= 0;
+    return strtoll(field, NULL, 10);
+}
+
+/* Such a follower may hold changes back, also while it is stopped. So `rollback --now` has to know
+ * it, even after a crash of this daemon. */
+static bool is_delayed(const struct fleet_report *x)
+{
+    enum { COPY = 2, DELAY = 5 };
+
+    return number_of(x, DELAY) > 0 && number_of(x, COPY) > 0;
+}
+
+static bool is_gone(const struct fleet_report *x)
+{
+    return has_departed(x) && !is_delayed(x);
+}
+
+/* Changes when a follower with a delay comes, departs or goes. Its other reports are no news. */
+static uint64_t delayed_census(const struct fleet_reports *all)
+{
+    uint64_t census = 0;
+
+    for (const struct fleet_report *x = all->list; x < all->list + all->n; x++)
+        if (is_delayed(x))
+            census += has_departed(x) ? UINT64_C(1) << 32 : 1;
+    return census;
 }
 
 /* A follower that has died in its check or reload must not hold up `publish --wait` for a day. */
@@ -86,12 +109,14 @@ int replica_report(struct replica *r, uint32_t uid, const char *line)
     const int64_t now_ns = clock_boottime_ns();
     size_t room = room_of(uid);
     char *copy = strdup(line);
+    uint64_t census;
     int err = 0;
 
     if (!copy)
         return QE_NOMEM;
     pthread_mutex_lock(&r->fleet.lock);
     drop_old(all, now_ns);
+    census = delayed_census(all);
     for (size_t i = all->n; i-- > 0;) {
         if ((all->list[i].uid == uid || (uid == 0 && !line[name_len])) &&
             !strncmp(all->list[i].line, line, name_len) && all->list[i].line[name_len] == '\t') {
@@ -109,6 +134,8 @@ int replica_report(struct replica *r, uint32_t uid, const char *line)
         note_overflow(all, uid, now_ns);
         err = QE_NOSPC;
     }
+    if (delayed_census(all) != census)
+        atomic_store(&all->is_unsaved, true);
     pthread_mutex_unlock(&r->fleet.lock);
     free(copy);
     return err;
@@ -148,23 +175,43 @@ void replica_count_followers(struct replica *r, struct follower_counts *out)
     token_server_count(r->token_server, out);
 }
 
-/* Without the file, a follower that has died is only forgotten early. */
-void reports_save(struct replica *r)
+/* Without the file, followers are only forgotten early. */
+static void save(struct replica *r, bool only_delayed)
 {
-    const struct fleet_reports *all = &r->fleet.reports;
+    struct fleet_reports *all = &r->fleet.reports;
     struct buf text = {0}, why = {0};
 
+    pthread_mutex_lock(&all->file_lock);
     pthread_mutex_lock(&r->fleet.lock);
+    atomic_store(&all->is_unsaved, false);
     for (const struct fleet_report *x = all->list; x < all->list + all->n; x++)
-        if (!is_gone(x))
+        if (only_delayed ? is_delayed(x) : !is_gone(x))
             (void)buf_printf(&text, "%" PRIu32 " %.*s%s%s\n", x->uid, (int)(state_of(x) - x->line),
                              x->line, has_departed(x) ? "departed" : "lost",
                              strchrnul(state_of(x), '\t'));
     pthread_mutex_unlock(&r->fleet.lock);
     if (text.len)
         (void)dir_write_file(r->dir.path, REPORTS_FILE, text.data, text.len, &why);
+    else
+        dir_remove_file(r->dir.path, REPORTS_FILE);
+    pthread_mutex_unlock(&all->file_lock);
     buf_fini(&text);
     buf_fini(&why);
+}
+
+void reports_save(struct replica *r)
+{
+    save(r, false);
+}
+
+bool replica_has_unsaved_delayed(struct replica *r)
+{
+    return atomic_load(&r->fleet.reports.is_unsaved);
+}
+
+void replica_save_delayed(struct replica *r)
+{
+    save(r, true);
 }
 
 void reports_load(struct replica *r)
@@ -174,15 +221,15 @@ void reports_load(struct replica *r)
 
     if (!dir_read_file(r->dir.path, REPORTS_FILE,
                        (size_t)2 * FLEET_REPORTS_MAX * REPLICA_REPORT_MAX, &text) &&
-        *buf_cstr(&text)) {
+        *buf_cstr(&text))
         rest = (char *)text.data;
-        dir_remove_file(r->dir.path, REPORTS_FILE);
-    }
     for (char *line; (line = strsep(&rest, "\n")) && rest;) {
         const uint32_t uid = (uint32_t)strtoul(line, &line, 10);
 
         (void)replica_report(r, uid, line + (*line != 0));
     }
+    if (text.len)
+        replica_save_delayed(r);
     buf_fini(&text);
 }
 

@@ -16,6 +16,8 @@
 #include "store/base/units.h"
 
 #define ABSENT_FILE "followers"
+/* A line of its own, before that of a follower with a delay. Release 0.8.0 skips it. */
+#define DELAY_PREFIX "delay "
 
 enum {
     KEPT_S = 86400,
@@ -30,6 +32,7 @@ struct absent {
     UT_hash_handle hh; /* the key is "TOKEN\tNAME", the beginning of `text` */
     bool has_departed;
     int64_t heard_s, runs; /* by the time of day */
+    int64_t delay_s;
     uint32_t process;
     char text[]; /* and then a tab before each path; all is escaped */
 };
@@ -72,12 +75,13 @@ static void drop(struct token_server *ts, struct absent *a)
 }
 
 /* Takes a line of the file: "DEPARTED HEARD RUNS PROCESS TEXT". */
-static int add(struct token_server *ts, char *line)
+static int add(struct token_server *ts, char *line, int64_t delay_s)
 {
     struct absent *a = calloc(1, sizeof *a + strlen(line) + 1);
 
     if (!a)
         return QE_NOMEM;
+    a->delay_s = delay_s;
     a->has_departed = strtol(line, &line, 10);
     a->heard_s = strtoll(line, &line, 10) & (INT64_MAX >> 1);
     a->runs = strtoll(line, &line, 10);
@@ -122,11 +126,17 @@ void absent_load(struct token_server *ts)
 {
     struct buf text = {0};
     char *rest = NULL;
+    int64_t delay_s = 0;
 
     if (!dir_read_file(ts->r->dir.path, ABSENT_FILE, FILE_BYTES_MAX, &text) && *buf_cstr(&text))
         rest = (char *)text.data;
-    for (char *line; (line = strsep(&rest, "\n")) && rest;)
-        (void)add(ts, line);
+    for (char *line; (line = strsep(&rest, "\n")) && rest;) {
+        const bool is_delay = !strncmp(line, DELAY_PREFIX, strlen(DELAY_PREFIX));
+
+        if (!is_delay)
+            (void)add(ts, line, delay_s);
+        delay_s = is_delay ? strtoll(line + strlen(DELAY_PREFIX), NULL, 10) : 0;
+    }
     ts->has_new_followers = false;
     ts->status_poll_ns = ts->absent ? clock_boottime_ns() + FIRST_POLL_NS : 0;
     buf_fini(&text);
@@ -143,10 +153,10 @@ int absent_tell(const struct token_server *ts, size_t room, struct buf *out)
              path = strchrnul(path + 1, '\t'))
             err = buf_printf(out,
                              "0\t%.*s\t0\t%" PRId64 "%.*s\t%s\t%.*s\t%" PRId64 "\t%" PRId64
-                             "\t%" PRId64 "\t0\t0\t\t\t%" PRIu32 "\n",
+                             "\t%" PRId64 "\t%" PRId64 "\t0\t\t\t%" PRIu32 "\n",
                              (int)(name - a->text), a->text, age_of(a), (int)(end - name), name,
                              a->has_departed ? "departed" : "lost", (int)strcspn(path + 1, "\t"),
-                             path + 1, a->runs, a->runs, a->runs, a->process);
+                             path + 1, a->runs, a->runs, a->runs, a->delay_s, a->process);
     }
     return err;
 }
@@ -178,7 +188,7 @@ void absent_note(struct token_server *ts, struct connection *conn, enum follower
     known = append_key(conn, &key) ? NULL : find(ts, buf_cstr(&key));
     if ((!known || !known->has_departed || known->process != conn->report->report->process) &&
         !append_connection(conn, life == FOLLOWER_DEPARTED, &line) && *buf_cstr(&line))
-        (void)add(ts, (char *)line.data);
+        (void)add(ts, (char *)line.data, conn->report->report->delay_s);
     qfp__call__free_unpacked(conn->report, NULL);
     conn->report = NULL;
     pthread_mutex_unlock(&ts->lock);
@@ -208,10 +218,15 @@ int replica_forget_follower(struct replica *r, const char *key)
 
     pthread_mutex_lock(&r->token_server->lock);
     if (!err)
-        err = add(r->token_server, (char *)line.data);
+        err = add(r->token_server, (char *)line.data, 0);
     pthread_mutex_unlock(&r->token_server->lock);
     buf_fini(&line);
     return err;
+}
+
+static int append_delay(int64_t delay_s, struct buf *out)
+{
+    return delay_s ? buf_printf(out, DELAY_PREFIX "%" PRId64 "\n", delay_s) : 0;
 }
 
 /* Those that are connected are lost after a restart, until they are found again. */
@@ -224,13 +239,18 @@ void absent_save(struct token_server *ts)
     pthread_mutex_lock(&ts->lock);
     is_needed = ts->has_new_followers;
     ts->has_new_followers = false;
-    for (const struct absent *a = ts->absent; !err && a; a = a->hh.next)
-        err = buf_printf(&text, "%d %" PRId64 " %" PRId64 " %" PRIu32 " %s\n", a->has_departed,
-                         a->heard_s, a->runs, a->process, a->text);
+    for (const struct absent *a = ts->absent; !err && a; a = a->hh.next) {
+        err = append_delay(a->delay_s, &text);
+        if (!err)
+            err = buf_printf(&text, "%d %" PRId64 " %" PRId64 " %" PRIu32 " %s\n", a->has_departed,
+                             a->heard_s, a->runs, a->process, a->text);
+    }
     for (const struct connection *conn = ts->connections; !err && conn; conn = conn->next) {
         if (!conn->token || !conn->report)
             continue;
-        err = append_connection(conn, false, &text) ? QE_NOMEM : buf_append(&text, "\n", 1);
+        err = append_delay(conn->report->report->delay_s, &text);
+        if (!err)
+            err = append_connection(conn, false, &text) ? QE_NOMEM : buf_append(&text, "\n", 1);
         is_needed = true;
     }
     pthread_mutex_unlock(&ts->lock);

@@ -192,6 +192,8 @@ static void take_report(struct token_server *ts, struct connection *conn, Qfp__C
 
     pthread_mutex_lock(&ts->lock);
     conn->report = is_kept ? call : NULL;
+    if (old && !old->report->runs && r->runs && r->delay_s)
+        ts->has_new_followers = true; /* only one that has a copy can hold a change back */
     pthread_mutex_unlock(&ts->lock);
     if (is_kept && !old)
         absent_forget(ts, conn);

@@ -154,6 +154,39 @@ take_first_advice() {
     is_spared
 }
 
+@test "a stopped follower with a token keeps its delay, and one without a delay is no obstacle" {
+    "$QUORUMFS" follow "$T/conf" prompt --token-file token &>>"$S/out" 3>&- &
+    jobs+=("$!")
+    rollout_says '1 runs it'
+    kill "${jobs[-1]}"
+    wait "${jobs[-1]}" || true # it dies of the signal
+    edit 'echo 2 >site; echo 3 >site'
+    quorumfs rollback "$D" --now -n
+    follow_late "$T/conf" --token-file token
+    kill "${jobs[-1]}"
+    wait "${jobs[-1]}" || true # it dies of the signal
+    edit 'cp $BAD site; chmod 640 site'
+    is_refused "$D"
+    grep 'the follower .*/live .* has not' said
+}
+
+@test "followers with a delay still count after a crash of the daemon" {
+    local other=$M1/$T/other path
+    quorumfs publish good "$other"
+    quorumfs follow "$other" by-cron --delay 1h --once
+    follow_late "$T/conf" --token-file token
+    wait_until 30 grep "^0 [0-9]* [1-9][0-9 ]* $T\s" "$QFS_ROOT/d1/followers" # it is saved with a copy
+    kill -STOP "${jobs[0]}"
+    member_kill 1
+    members_start 1
+    kill -KILL "${jobs[0]}"
+    for path in "$D" "$other"; do
+        D=$path edit 'cp $BAD site; chmod 640 site'
+        is_refused "$path"
+        grep 'the follower .* has not' said
+    done
+}
+
 @test "a change that is older than the delay still waits if a later one has started the delay anew" {
     is_older() { (($(date +%s%N) > $1 + $2 * 1000000000)); }
     local began

@@ -240,22 +240,12 @@ static int64_t last_due(const struct pending_query *q, const struct follower_rep
  * at its next start. */
 static int64_t revision_of(const struct pending_query *q, const struct follower_report *f)
 {
-    int64_t due = 0;
+    const int64_t due = f->life != FOLLOWER_RUNNING || f->runs < q->oldest ? last_due(q, f) : 0;
 
-    if (!f->delay_s)
-        due = q->assumed;
-    else if (f->life != FOLLOWER_RUNNING || f->runs < q->oldest)
-        due = last_due(q, f);
     return MAX(f->runs, due);
 }
 
 /* ---- All followers ---- */
-
-/* A member does not remember the delay of an absent follower with a token. */
-static bool has_unknown_delay(const struct follower_report *f)
-{
-    return !f->machine && (f->life == FOLLOWER_LOST || f->life == FOLLOWER_DEPARTED);
-}
 
 static int by_state(const void *a, const void *b)
 {
@@ -285,7 +275,7 @@ static int collect_delayed(const struct pending_query *q, struct follower_report
         struct follower_report f = out->list[i];
 
         out->n_away += f.silence == SILENCE_OVERFLOW;
-        if (f.age_s == ROLLOUT_SETTLED_AGE || !f.runs || (!f.delay_s && !has_unknown_delay(&f)))
+        if (f.age_s == ROLLOUT_SETTLED_AGE || !f.runs || !f.delay_s)
             continue;
         if (f.life == FOLLOWER_RUNNING && f.state == FOLLOWER_RUNS)
             f.runs = MAX(f.runs, f.seen);

@@ -55,7 +55,7 @@ int reports_send(struct client *c, const struct follower_report *r);
 /* Asks all machines for their followers of `path`, of a directory above or below it, or of a link
  * below it. 0 or an exit status. */
 int reports_collect(struct client *c, const char *path, struct follower_reports *out);
-/* The same for any user on any machine, but only for those that may have a delay, and without their
+/* The same for any user on any machine, but only for those that have a delay, and without their
  * names. */
 int reports_collect_delays(struct client *c, const char *path, struct follower_reports *out);
 

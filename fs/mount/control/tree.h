@@ -86,6 +86,7 @@ void control__open_holders(fuse_req_t req, fuse_ino_t node, struct fuse_file_inf
 /* ---- followers.c ---- */
 
 int control__command_followers(const struct service *sv, const char *child, const char *line, struct control_command *cmd, struct buf *why);
+void control__save_reports(fuse_req_t req, size_t size); /* and then replies to the write of that size */
 
 /* ---- why.c ---- */
 

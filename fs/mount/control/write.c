@@ -76,6 +76,8 @@ void control__write_lines(fuse_req_t req, const struct control_lines *to, const 
         fuse_reply_err(req, fs_errno(err));
     } else if (taken.change) {
         control__change(fs, taken.change, taken.member, taken.to, &call);
+    } else if (taken.is_report && replica_has_unsaved_delayed(fs->replica)) {
+        control__save_reports(req, size);
     } else if (!taken.op.kind) {
         fuse_reply_write(req, size);
     } else {
