@@ -48,7 +48,8 @@ widest() { sed 's/\x1b\[[0-9]*m//g' | tr -d '\r' | wc -L; }
     for value in time:6M 'bytes:5M, time: 6 M' time:6M,bytes:1G; do
         ends_with 2 "$both" quorumfs config "$MNT" set retain "$value"
     done
-    allow_log 'is ambiguous'
+    allow_log 'is ambiguous|"revisions:1M" is refused'
+    ends_with 1 'allowed is' quorumfs config "$MNT" set retain revisions:1M
     fails_with 'Invalid argument' tee "$MNT/.quorum/config/retain" <<<time:6M
     ends_with 2 "$both" quorumfs compact '6M ago' --mount "$MNT"
     same retain "$(quorumfs config "$MNT" retain)" "$before"

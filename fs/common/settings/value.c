@@ -122,7 +122,7 @@ bool value_may_mean_months(const char *text, struct buf *why)
         const char *unit = p;
         int len;
 
-        if (*p == ',' || !strncmp(p, "bytes", strlen("bytes")))
+        if (*p == ',' || !strncmp(p, "bytes", strlen("bytes")) || !strncmp(p, "revisions", strlen("revisions")))
             is_size = *p != ',';
         if (is_size || !is_digit(*p))
             continue;
