@@ -46,7 +46,7 @@ begin_close() {
     B open 3 "$F.exit" wct
     B write 3 last
     begin_close A
-    fails_with 'timed out' mkdir "$F.d"
+    fails_with "$TIMED_OUT" mkdir "$F.d"
     B exit
     actor_waits A
     regain_majority
@@ -139,7 +139,7 @@ begin_close() {
     wait_until 30 grep -q 'the restart waits for closes' "$M1.log"
     kill -HUP "$(on 1 daemon_pid)"
     within 30 cat "$M1/.quorum/status"
-    fails_with 'timed out' touch "$F.other"
+    fails_with "$TIMED_OUT" touch "$F.other"
     actor_waits A
     member_resume 2
     actor_end A

@@ -76,7 +76,7 @@ scripts_succeed() {
 }
 
 # The callers set `timeout` to ten minutes, or expect an answer instead of a wait.
-times_out() { fails_with 'timed out' within 30 "$@"; }
+times_out() { fails_with "$TIMED_OUT" within 30 "$@"; }
 
 only_reads_are_served() {
     local m

@@ -113,6 +113,9 @@ absent() {
     [ ! -e "$1" ] && [ ! -L "$1" ] || fail "$1 is there"
 }
 
+# shellcheck disable=SC2034
+TIMED_OUT='imed out' # GNU's coreutils say "Connection timed out", and uutils says "Timed out"
+
 # fails_with TEXT COMMAND...: the command fails and says TEXT (say, "File exists").
 fails_with() {
     local text=$1 out

@@ -13,6 +13,7 @@ leave_out() { # leave_out TOOL FAULT
 
 leave_out env 'lacks --default-signal'
 leave_out date 'refuses %3N, and fractions of a second'
+leave_out timeout 'never sends the signal KILL'
 leave_out sync 'calls no fsync'
 leave_out cp 'sets attributes in revisions of their own, and opens its target in another way'
 leave_out install 'refuses the id of a user without a name, and sets the mode only after the content'
