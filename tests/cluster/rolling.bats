@@ -2,6 +2,7 @@
 # The last release is upgraded, downgraded and upgraded again while its mounts stay. On each member a
 # writer works inside the mount, a program keeps a file open, and inotifywait watches. Followers of
 # the earlier release run all the time: one on a mount, and from 0.5.0 on one with a token.
+# From 0.8.0 on, a job on each member also keeps its lock and its uncommitted writes.
 # QFS_RELEASE names the release, by default 0.6.0.
 # shellcheck disable=SC2016,SC2153,SC2154
 # bats file_tags=slow
@@ -61,6 +62,45 @@ all_follow_on() {
     for copy in "${copies[@]}"; do wait_until 60 grep -qsx "$version" "$copy/version"; done
 }
 
+members_with_jobs() { [ "${QFS_RELEASE:-}" != 2d7ecfd9 ] || members; }
+
+start_jobs() {
+    local id
+    for id in $(members_with_jobs); do
+        write_on "$id" "$T/result$id" old
+        actor_start "J$id" setsid
+        "J$id" open 3 "$QFS_ROOT/m$id/$T/lock$id" wc
+        "J$id" flock 3 x
+        "J$id" open 4 "$QFS_ROOT/m$id/$T/result$id" wt
+        "J$id" write 4 new
+    done
+}
+
+lock_is_held() { # lock_is_held N: as another member sees it
+    local status=0
+    within 60 flock -n -E 75 "$QFS_ROOT/m$(($1 % 3 + 1))/$T/lock$1" true || status=$?
+    same "the status of flock on lock $1" "$status" 75
+}
+
+all_jobs_go_on() {
+    local id
+    for id in $(members_with_jobs); do
+        lock_is_held "$id"
+        "J$id" write 4 +
+        holds "$M1/$T/result$id" 'old\n'
+    done
+}
+
+finish_jobs() {
+    local id
+    for id in $(members_with_jobs); do
+        "J$id" close 4
+        "J$id" close 3
+        holds "$M1/$T/result$id" new+++++++++
+        within 60 flock "$M1/$T/lock$id" true
+    done
+}
+
 @test "members go forward, back and forward to the new level, and their mounts stay" {
     local id program devices writers=()
     echo content >"$M1/$T/kept"
@@ -73,6 +113,7 @@ all_follow_on() {
         started+=("$!") writers+=("$!")
     done
     start_followers
+    start_jobs
     all_write_on
     all_follow_on
     devices=$(stat -c %d "$M1" "$M2" "$M3")
@@ -82,8 +123,10 @@ all_follow_on() {
             same "the program" "$(readlink "/proc/$(on "$id" daemon_pid)/exe")" "$program"
             all_write_on
             all_follow_on
+            all_jobs_go_on
         done
     done
+    finish_jobs
     wait_until 60 sh -c 'echo 7 >"$0/.quorum/config/level"' "$M1"
     for id in $(members); do becomes checksums yes said_by "$id" checksums; done
     all_write_on
