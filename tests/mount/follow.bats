@@ -5,7 +5,10 @@ load ../lib/harness
 load ../lib/commands
 setup_file() {
     # The unused copies lie beside the directory only if the state directory is another file system.
-    [ -z "${QFS_ALONE:-}" ] || mount --mkdir -t tmpfs none /var/lib/quorumfs-follow
+    if [ -n "${QFS_ALONE:-}" ]; then
+        mount -t tmpfs -o mode=755 none /var/lib
+        mkdir /var/lib/nginx
+    fi
     mount_file
 }
 teardown_file() { unmount_file; }
