@@ -134,6 +134,7 @@ struct store {
     uint8_t cluster_id[STORE_CLUSTER_ID_SIZE];
     uint64_t epoch, installed_at;
     size_t cache_bytes, reader_cache_bytes;
+    bool flushes_commits;
     size_t wal_limit_frames;
     int copy_fd;                               /* owned: the database file, for copies; closed after all connections */
 

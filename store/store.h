@@ -431,6 +431,7 @@ struct store_options {
     size_t cache_bytes;      /* page cache of the writer; 0: 16 MiB */
     size_t reader_cache_bytes; /* of each reader; 0: 8 MiB */
     size_t wal_limit_bytes;  /* hard limit; 0: 32 MiB */
+    bool flushes_commits;    /* readers see only what survives a power failure, even without the log */
 };
 /* Opens what CURRENT names. QE_NOCLUSTER: no CURRENT; QE_FORMAT: newer or foreign; QE_CORRUPT;
  * QE_IO; QE_DISKFULL; QE_NOMEM; with a sentence in `why` that names the file. */

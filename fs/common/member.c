@@ -91,6 +91,7 @@ static const struct replica_options *with_settings(struct replica_options *optio
     options->tls = (struct replica_tls){opt->tls_ca, opt->tls_cert, opt->tls_key};
     options->asks = !opt->reads_leased;
     options->behind_ms = opt->reads_leased ? opt->behind_ms : 0;
+    options->serves_stale = opt->offline_reads == OPTS_OFFLINE_STALE && !opt->reads_local;
     options->feeds = opt->feeds;
     options->seeds = opt->seeds;
     options->forget_after_s = opt->forget_after_s;

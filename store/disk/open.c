@@ -109,6 +109,8 @@ int store_open_database(struct store *s, const struct current *cur, struct buf *
     if (err)
         return why_set(why, QE_IO, "cannot open \"%s\" for copies: %s", s->path, strerror(errno));
     err = conn_open(&s->conn, s->path, CONN_WRITER, s->cache_bytes);
+    if (!err && s->flushes_commits)
+        err = conn_exec(&s->conn, "PRAGMA synchronous = FULL");
     if (!err)
         err = conn_prepare(&s->conn, CONN_WRITER);
     if (!err)
@@ -146,6 +148,7 @@ int store_open_as(const struct store_options *options, const struct current *cur
         s->installed_at = cur->installed_at;
         s->cache_bytes = options->cache_bytes ? options->cache_bytes : 16 << 20;
         s->reader_cache_bytes = options->reader_cache_bytes ? options->reader_cache_bytes : 8 << 20;
+        s->flushes_commits = options->flushes_commits;
         s->wal_limit_frames = wal_limit / WAL_FRAME_SIZE;
         if (access(s->path, F_OK))
             err = why_set(why, QE_CORRUPT, "\"%s\" is missing, although \"%s/CURRENT\" names it as the database in use; see \"Damage\" in quorumfs-daemon(7)", s->path, s->dir);

@@ -205,3 +205,23 @@ survives_cuts_of_refusal() { # survives_cuts_of_refusal FUNCTION of refused.bash
     all_is_sound
     recording_ends
 }
+
+@test "stale reads do not go back when one machine returns alone from a power failure" {
+    local length
+    export QUORUMFS_OFFLINE_READS=stale
+    allow_log 'reads are stale'
+    cluster_on ext4 3 1
+    write_on 2 users 'alice mallory'
+    sync -f d1
+    write_on 2 users alice
+    holds m1/users 'alice\n'
+    length=$(stat -c %s record)
+    all_killed
+    recording_ends
+    disks cut images record cut "$QFS_SEED" --at "$length"
+    plug_in cut
+    QUORUMFS_TIMEOUT=1s members_start 1
+    holds m1/users 'alice\n'
+    member_end 1
+    unplug
+}
