@@ -16,6 +16,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "replica/member.h"
 #include "replica/net/peer.h"
@@ -241,10 +242,12 @@ static void on_restart(struct replica *r, const Qfs__ForwardRestart *m)
 {
     struct submit *s = &r->submit;
 
-    if (m->term != s->term || m->stream != s->stream)
+    /* On a slow link, silence begins the next stream before each refusal arrives. So that of an
+     * older stream counts too, unless a requested stream has followed it. */
+    if (m->term != s->term || m->stream > s->stream || m->stream < MIN(s->stream, s->requested_stream))
         return;
     s->broken = true;
-    if (r->id.is_reader) {
+    if (r->id.is_reader && m->stream == s->stream) {
         pause_reader(s);
         if (m->newest > s->stream && m->newest < INT64_MAX)
             s->stream = m->newest;

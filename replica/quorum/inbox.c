@@ -195,6 +195,12 @@ static enum inbox_verdict append(struct inboxes *in, struct inbox *box, const Qf
     return INBOX_TAKEN;
 }
 
+/* A slow link delays a frame too, but unlike a cut it has delivered others meanwhile. */
+static bool has_queued(const struct inboxes *in, const struct inbox *box, int64_t allowed_ms)
+{
+    return box->timely_ns && in->now_ns - box->timely_ns <= allowed_ms * 1000000;
+}
+
 /* Notes how long the frame has taken. Returns whether it has to be refused for that. */
 static bool judge_transit(const struct inboxes *in, struct inbox *box, const Qfs__Forward *f, size_t len)
 {
@@ -210,10 +216,12 @@ static bool judge_transit(const struct inboxes *in, struct inbox *box, const Qfs
     }
     if (transit_ms < box->transit_ms)
         box->transit_ms = transit_ms;
-    if (!f->refuse_if_late || transit_ms <= box->transit_ms + allowed_ms)
+    if (transit_ms <= box->transit_ms + allowed_ms || has_queued(in, box, allowed_ms)) {
+        box->timely_ns = in->now_ns;
         return false;
-    box->was_late = true;
-    return true;
+    }
+    box->was_late = box->was_late || f->refuse_if_late;
+    return f->refuse_if_late;
 }
 
 enum inbox_verdict inbox_take(struct inboxes *in, uint32_t from, bool reader, const Qfs__Forward *f, const uint8_t *payload, size_t len)

@@ -28,7 +28,7 @@ enum {
     INBOX_RESERVED_BYTES = 32 << 20, /* the last so many of those are for small inboxes, */
     INBOX_SMALL_BYTES = 16 << 10,    /* which hold at most this */
     INBOX_LATE_MS = 500,             /* a frame is late if it takes so much longer than the quickest, */
-    INBOX_BYTES_PER_MS = 1000,       /* beyond the time for its bytes at this rate */
+    INBOX_BYTES_PER_MS = 100,        /* beyond the time for its bytes on a slow uplink */
 };
 
 struct inbox_command {
@@ -48,6 +48,7 @@ struct inbox {
     uint64_t next;       /* position in it of the next command to come */
     bool lost;           /* something of the stream is missing: nothing more is taken from it */
     int64_t transit_ms;  /* of the quickest frame, including the difference of the two clocks */
+    int64_t timely_ns;   /* when the last frame came that was not late; or 0 */
     bool was_late;       /* a frame was refused for that. A clock may have moved, so the requested stream measures again */
     struct inbox_command *head, *tail; /* owned; in order. `tail` counts only with a `head` */
     size_t bytes, n;     /* bytes: with the struct of each command */

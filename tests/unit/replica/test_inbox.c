@@ -354,6 +354,20 @@ static void so_is_one_that_was_repeated_during_the_same_cut(void **state)
     assert_int_equal(frame_after(1000, true, 4, 0), INBOX_TAKEN);
 }
 
+static void a_commit_that_has_queued_behind_others_is_taken(void **state)
+{
+    enum { FRAMES = 10, STEP_MS = INBOX_LATE_MS - 100 };
+
+    (void)state;
+    for (int64_t i = 0; i < FRAMES; i++) {
+        in.now_ns += STEP_MS * INT64_C(1000000);
+        assert_int_equal(frame_after(i * STEP_MS, true, 1, (uint64_t)i), INBOX_TAKEN);
+    }
+    in.now_ns += INT64_C(2000000000); /* a cut */
+    assert_int_equal(frame_after(2000, false, 1, FRAMES), INBOX_TAKEN);
+    assert_int_equal(frame_after(2000, true, 1, FRAMES + 1), INBOX_RESTART);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -362,6 +376,7 @@ int main(int argc, char **argv)
         TEST(a_repeated_frame_is_taken_once),
         TEST(a_delayed_commit_is_asked_for_again_whatever_the_clocks_say),
         TEST(so_is_one_that_was_repeated_during_the_same_cut),
+        TEST(a_commit_that_has_queued_behind_others_is_taken),
         TEST(a_frame_that_comes_too_early_ends_the_stream),
         TEST(a_new_stream_replaces_what_waits_of_the_old_one),
         TEST(a_new_stream_must_come_from_its_beginning),
