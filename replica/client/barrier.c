@@ -149,3 +149,13 @@ void barrier_refuse(struct replica *r, int err)
     request_answer_all(&r->barrier.asked, err);
     request_answer_all(&r->barrier.known, err);
 }
+
+void replica_set_barriers_overdue(struct replica *r, bool are_overdue)
+{
+    atomic_store(&r->barrier.are_overdue, are_overdue);
+}
+
+bool replica_barriers_overdue(struct replica *r)
+{
+    return atomic_load(&r->barrier.are_overdue);
+}

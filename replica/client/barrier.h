@@ -25,6 +25,7 @@ struct barrier {
     uint64_t known_index;      /* the highest index that was answered */
     int64_t asked_ns;          /* when the newest was sent */
     int64_t sent_ns[BARRIER_SENT]; /* when the last ones were, by id % BARRIER_SENT */
+    _Atomic bool are_overdue;  /* see replica_barriers_overdue */
 };
 
 void barrier_init(struct replica *r);

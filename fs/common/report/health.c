@@ -54,7 +54,9 @@ bool health_reads_are_stale(struct replica *replica, const struct fs_options *op
     if (opt->offline_reads != OPTS_OFFLINE_STALE || opt->reads_local || !has_mount)
         return false;
     replica_glance(replica, &glance);
-    return health_has_last_state(&glance) &&
+    if (!health_has_last_state(&glance))
+        return false;
+    return replica_barriers_overdue(replica) ||
            replica_offline_ns(replica) >= MIN(opt->timeout_ms * MS, glance.session_ttl_ns);
 }
 

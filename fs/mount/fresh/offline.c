@@ -93,6 +93,11 @@ bool offline_was_stale(const struct fs *fs)
     return until_ns && clock_boottime_ns() < until_ns;
 }
 
+bool offline_is_overdue(const struct fs *fs)
+{
+    return fs->offline && fs->offline->is_probing && replica_barriers_overdue(fs->replica);
+}
+
 /* ---- The verdict ---- */
 
 /* Our commands resolve their paths in the live tree, and only their name tells them from other
@@ -147,18 +152,23 @@ static enum offline_verdict judge(struct fs *fs, struct offline_read *read,
                                   const struct outage *outage)
 {
     enum opts_offline mode;
+    bool is_over;
 
     if (read->caller == OFFLINE_UNKNOWN)
         read->caller = identify_caller(fs->offline, read);
     if (read->caller == OFFLINE_WRITER_OR_COMMAND)
         return OFFLINE_FAIL;
     mode = mode_of(fs, read, outage);
-    if (mode == OPTS_OFFLINE_STALE && outage->allows_stale && read->caller != OFFLINE_UNKNOWN) {
+    is_over = outage->now_ns - read->since_ns >= longest_wait_ns(fs->opt, mode, outage);
+    if (mode == OPTS_OFFLINE_STALE && (outage->allows_stale || is_over) &&
+        read->caller != OFFLINE_UNKNOWN) {
+        if (!outage->allows_stale)
+            replica_set_barriers_overdue(fs->replica, true);
         log_staleness(fs, true);
         fs->offline->stale_until_ns = outage->now_ns + outage->session_ttl_ns;
         return OFFLINE_ANSWER;
     }
-    if (outage->now_ns - read->since_ns >= longest_wait_ns(fs->opt, mode, outage))
+    if (is_over)
         return OFFLINE_FAIL;
     return fs->stage == FS_SERVING ? OFFLINE_WAIT : verdict_at_stop(fs);
 }
@@ -226,6 +236,10 @@ static void probe_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, ui
     if (!offline)
         return;
     offline->is_probing = false;
+    if (!err && fs->stage != FS_STOPPED)
+        replica_set_barriers_overdue(fs->replica, false);
+    if (err == QE_TIMEDOUT)
+        offline->tick_ns = 0; /* the next probe follows at once */
     while (!err && offline->waiting && offline->waiting->probe <= offline->n_probes)
         end_wait(offline, offline->waiting, OFFLINE_ANSWER);
 }
@@ -249,7 +263,8 @@ static void look_at_reads(struct fs *fs)
         else
             end_wait(offline, read, verdict);
     }
-    if (offline->waiting && !offline->is_probing && !replica_offline_ns(fs->replica)) {
+    if ((offline->waiting || replica_barriers_overdue(fs->replica)) && !offline->is_probing &&
+        !replica_offline_ns(fs->replica)) {
         offline->is_probing = true;
         offline->n_probes++;
         pending_barrier(fs, NULL, probe_settle, NULL);

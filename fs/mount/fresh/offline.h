@@ -33,6 +33,9 @@ struct offline_read {
 
 /* After OFFLINE_WAIT, `read` has to stay until its `resume` is called with another verdict. */
 enum offline_verdict offline_decide(struct fs *fs, struct offline_read *read);
+/* Reads are stale although a leader is heard, and a barrier is under way that would end this. So a
+ * read need not wait for one of its own. */
+bool offline_is_overdue(const struct fs *fs);
 /* Whether a call that is under way may have got a stale answer. */
 bool offline_was_stale(const struct fs *fs);
 
