@@ -68,26 +68,61 @@ successor() {
     done
 }
 
-@test "--end-holders lets a job of quorumfs lock write to the tree in its grace" {
-    job "sleep 1; echo clean >$M2/$T.result; exit" "$QUORUMFS" lock "$M2/.quorum/locks/$T" --grace 50s --
-    successor ".quorum/locks/$T"
-    "$QUORUMFS" stop --end-holders 60s "$M2"
-    on 2 daemon_gone 0
-    becomes jobs next cat said
-    holds "$M1/$T.result" 'clean\n'
-}
-
-@test "--end-holders lets a child without the descriptor finish its writes, and spares others" {
+@test "--end-holders lets a child without the descriptor finish, and spares others" {
     write_on 1 "$T.other" old
     actor_start A
     A open 3 "$M2/$T.other" r
-    job "sleep 1; echo clean >$M2/$T.result; exit" flock -o "$M2/$T"
+    job 'sleep 1; echo clean >>said; exit' flock -o "$M2/$T"
     successor "$T"
     "$QUORUMFS" stop --end-holders 60s "$M2"
     on 2 daemon_gone 0
-    becomes jobs next cat said
-    holds "$M1/$T.result" 'clean\n'
+    becomes jobs $'clean\nnext' cat said
     A open 4 /dev/null r
+}
+
+@test "--end-holders lets no interrupted job publish half a file" {
+    local locker script n=0 pids=()
+    local scripts=('$L sh gen >$F' '$L sh gen >$F.new' '$L sh gen | sort >$F' '$L sh gen | $QUORUMFS put $F'
+        '$L dash -c "trap exit TERM; sh gen >$F"' '$L sh gen >t$N; cp t$N $F')
+    allow_log 'are dropped: '
+    echo 'echo half; : >begun$N; until [ -e end ]; do sleep 0.1; done' >gen
+    mkdir "$M2/$T.d"
+    for locker in "flock $M2/$T.@" "$QUORUMFS lock $M2/.quorum/locks/$T.@ --"; do
+        for script in "${scripts[@]}"; do
+            n=$((n + 1))
+            write_on 2 "$T.d/$n" good
+            N=$n L=${locker/@/$n} F=$M2/$T.d/$n setsid -w dash -c "$script" 3>&- &
+            pids+=($!)
+            wait_until 30 test -e "begun$n"
+        done
+    done
+    "$QUORUMFS" stop --end-holders 60s "$M2" 2>said
+    on 2 daemon_gone 0
+    wait "${pids[@]}" || true
+    same "changed files" "$(grep -rL good "$M1/$T.d")" ''
+    grep "writes to \"/$T.d/1\" .* are dropped" said
+}
+
+@test "--end-holders starts no job that waits on the same machine" {
+    local waiter
+    job exit "$QUORUMFS" lock "$M2/.quorum/locks/$T" --
+    "$QUORUMFS" lock "$M2/.quorum/locks/$T" -- touch begun 3>&- &
+    waiter=$!
+    becomes waiters 1 n_rows waits "$M1"
+    "$QUORUMFS" stop --end-holders 60s "$M2"
+    on 2 daemon_gone 0
+    kill "$waiter" # it waits for the next daemon
+    wait "$waiter" || true
+    absent begun
+}
+
+# bats test_tags=timed
+@test "--end-holders keeps a lock for a grace that is longer than session-ttl" {
+    job '' flock "$M2/$T"
+    successor "$T"
+    "$QUORUMFS" stop --end-holders 25s "$M2"
+    on 2 daemon_gone 0
+    becomes jobs next cat said
 }
 
 @test "--end-holders kills a shell that ignores SIGTERM, and whose flock has long ended" {

@@ -25,9 +25,6 @@
 
 enum { CANNOT_RUN = 126, NOT_FOUND = 127, BY_SIGNAL = 128, DESCENDANTS_MAX = 1 << 16 };
 
-/* A keeper gets all signals of its process group. Only a queued one has a value. */
-enum { END_SIGNAL = SIGUSR1, END_VALUE = 0x716673 };
-
 static const int64_t LOOK_NS = 20000000; /* between two looks for orphans */
 /* A sender that goes from one process to the next reaches all three within this time. */
 static const int64_t TOGETHER_NS = 100000000;
@@ -163,17 +160,8 @@ static void note_signals(struct child *child)
 {
     struct signalfd_siginfo info;
 
-    while (read(child->signals, &info, sizeof info) == sizeof info) {
-        if (info.ssi_signo == END_SIGNAL && info.ssi_code == SI_QUEUE && info.ssi_int == END_VALUE)
-            child->is_asked_to_end = true;
-        else
-            child->seen_ns[info.ssi_signo] = clock_boottime_ns();
-    }
-}
-
-void child_ask_to_end(pid_t keeper)
-{
-    (void)sigqueue(keeper, END_SIGNAL, (union sigval){.sival_int = END_VALUE});
+    while (read(child->signals, &info, sizeof info) == sizeof info)
+        child->seen_ns[info.ssi_signo] = clock_boottime_ns();
 }
 
 /* timeout(1) signals the wrapper and then the group, so the wrapper may tell of it twice. */

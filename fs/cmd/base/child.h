@@ -25,7 +25,6 @@ struct child {
     int wrapper;  /* a socket; -1: the wrapper has ended */
     /* While this is set, child_wait does not let the wrapper end with the status of COMMAND. */
     bool withholds_status;
-    bool is_asked_to_end; /* by child_ask_to_end */
     /* For each signal: when the keeper got it, and until when COMMAND is taken to have it. */
     int64_t seen_ns[NSIG], delivered_ns[NSIG];
 };
@@ -49,7 +48,5 @@ int child_check(struct client *c);
 bool child_wait(struct child *child, int64_t ns);
 /* Ends them all: with SIGTERM, and after `grace_ns` with SIGKILL. */
 void child_end(struct child *child, int64_t grace_ns);
-/* In another process: asks a keeper to end its COMMAND. A keeper of 0.8.0 ignores that. */
-void child_ask_to_end(pid_t keeper);
 
 #endif

@@ -134,7 +134,7 @@ const struct command rows_machine[] = {
      .options = {{CLIENT_KEEP_MOUNT, 0, "keep-mount", NULL,
                   "leaves the mount to the next quorumfs mount; needs the setting linger"},
                  {CLIENT_GRACE, 0, "end-holders", "TIME",
-                  "first ends the holders of locks: SIGTERM, and after TIME SIGKILL"}},
+                  "also ends the holders of locks: SIGTERM, and after TIME SIGKILL"}},
      .notes = DIR_NOTE,
      .example = "quorumfs stop /mnt/q"},
 

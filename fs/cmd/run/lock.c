@@ -273,8 +273,6 @@ static const char *hold(struct lock *l, struct child *child)
             return "the member has ended, or was cut off from the others";
         if (silent * tick_ns >= l->session_ttl_ns / 2)
             return "the member does not answer";
-        if (child->is_asked_to_end)
-            return "the member is about to stop";
         /* COMMAND has left descendants. Its status counts when a whole poll has followed its end:
          * the first answer may be older than that, and the second one may have been under way. */
         if (!child->pid && !silent && ++answers_since_end == 3)

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -19,31 +20,76 @@
 #include "fs/common/progress.h"
 #include "fs/mount/host/preflight.h"
 #include "fs/mount/host/proc.h"
+#include "store/base/clock.h"
 #include "store/base/log_copy.h"
 #include "store/base/units.h"
 
-enum { LOOK_MS = 20 };
+enum {
+    LOOK_MS = 20,
+    DETACH_S = 5,
+    SPARE_S = 10, /* the daemon waits so much longer than the grace: for DETACH_S and SIGKILL */
+};
 
-/* Before Linux 5.3 there is no pidfd. Then the process counts as ended when it has been reaped. */
-static int end_process(struct client *c, pid_t pid)
+struct daemon {
+    pid_t pid;
+    int pidfd;      /* -1 before Linux 5.3. Then it counts as ended when it has been reaped */
+    FILE *warnings; /* NULL without a mount, in an older release, and in a restart */
+};
+
+static struct daemon daemon_open(const struct client *c, pid_t pid)
 {
-    const int fd = (int)syscall(SYS_pidfd_open, pid, 0);
-    const int error =
-        kill(pid, c->option[CLIENT_KEEP_MOUNT] ? SIGHUP : SIGTERM) && errno != ESRCH ? errno : 0;
-    struct progress progress = {.doing = "waiting for the member to stop"};
+    const int fd =
+        c->option[CLIENT_KEEP_MOUNT] ? -1 : process_open_memfd(pid, LOG_COPY_NAME, O_RDONLY);
 
-    progress_begin(&progress);
-    while (!error && poll(&(struct pollfd){fd, POLLIN, 0}, 1, fd < 0 ? LOOK_MS : -1) <= 0 &&
-           kill(pid, 0) == 0)
-        ;
-    progress_end(&progress);
-    if (fd >= 0)
-        close(fd);
-    if (!error)
+    return (struct daemon){.pid = pid,
+                           .pidfd = (int)syscall(SYS_pidfd_open, pid, 0),
+                           .warnings = fd < 0 ? NULL : client_memory(fdopen(fd, "r"))};
+}
+
+static void daemon_close(const struct daemon *daemon)
+{
+    if (daemon->pidfd >= 0)
+        close(daemon->pidfd);
+    if (daemon->warnings)
+        fclose(daemon->warnings);
+}
+
+/* `holders_s` is for stop_locks_await_holders in the daemon, or 0. */
+static int daemon_signal(struct client *c, const struct daemon *daemon, int holders_s)
+{
+    const int number = c->option[CLIENT_KEEP_MOUNT] ? SIGHUP : SIGTERM;
+
+    if (!sigqueue(daemon->pid, number, (union sigval){.sival_int = holders_s}) || errno == ESRCH)
         return 0;
     return client_fail(c, "cannot stop the member at %s: %s", endpoint_name(c),
-                       error == EPERM ? "only root, or the user who has mounted, may do this"
-                                      : strerror(error));
+                       errno == EPERM ? "only root, or the user who has mounted, may do this"
+                                      : strerror(errno));
+}
+
+/* Waits for its end, and names the writes that it has dropped. */
+static void daemon_await(const struct daemon *daemon)
+{
+    struct progress progress = {.doing = "waiting for the member to stop"};
+    struct pollfd end = {daemon->pidfd, POLLIN, 0};
+    char *line = NULL;
+    size_t size = 0;
+
+    progress_begin(&progress);
+    while (poll(&end, 1, end.fd < 0 ? LOOK_MS : -1) <= 0 && kill(daemon->pid, 0) == 0)
+        ;
+    progress_end(&progress);
+    while (daemon->warnings && getline(&line, &size, daemon->warnings) > 0)
+        client_warn("%.*s", (int)strcspn(line, "\n"), line);
+    free(line);
+}
+
+static int daemon_end(struct client *c, const struct daemon *daemon)
+{
+    const int status = daemon_signal(c, daemon, 0);
+
+    if (!status)
+        daemon_await(daemon);
+    return status;
 }
 
 static int check_keeper(struct client *c)
@@ -59,61 +105,37 @@ static int check_keeper(struct client *c)
                        endpoint_name(c));
 }
 
-/* Adds the locks that this machine holds or waits for. The list needs no quorum. A failure to read
- * it must not prevent the stop. */
-static void add_own_locks(struct client *c, struct listed_holders *own)
+/* The locks that this machine holds or waits for. The list needs no quorum. A failure to read it
+ * must not prevent the stop. */
+static struct listed_holders own_locks(struct client *c)
 {
-    struct listed_holders all = {0};
-    struct listed_holder *list;
+    struct listed_holders locks = {0};
+    size_t n_own = 0;
     int64_t member = 0;
-    const char *failure =
-        endpoint_status(c, "member", &member) ? "its status cannot be read" : holders_list(c, &all);
+    const char *failure = endpoint_status(c, "member", &member) ? "its status cannot be read"
+                                                                : holders_list(c, &locks);
 
     buf_clear(c->why);
-    if (failure) {
+    if (failure)
         client_warn("cannot tell which locks the stop breaks: %s", failure);
-        return;
-    }
-    list = client_keep(c, calloc(own->n + all.n + 1, sizeof *list));
-    if (own->n)
-        memcpy(list, own->list, own->n * sizeof *list);
-    own->list = list;
-    for (size_t i = 0; i < all.n; i++)
-        if (strtoll(all.list[i].member, NULL, 10) == member)
-            list[own->n++] = all.list[i];
+    for (size_t i = 0; !failure && i < locks.n; i++)
+        if (strtoll(locks.list[i].member, NULL, 10) == member)
+            locks.list[n_own++] = locks.list[i];
+    locks.n = n_own;
+    return locks;
 }
 
-/* A daemon without a mount or of an older release has no copy of its log. */
-static int end_and_name_dropped_writes(struct client *c, pid_t pid)
+static int stop_and_break_locks(struct client *c, const struct daemon *daemon)
 {
-    const int fd = process_open_memfd(pid, LOG_COPY_NAME, O_RDONLY);
-    const int status = end_process(c, pid);
-    char *line = NULL;
-    size_t size = 0;
-    FILE *warnings;
-
-    if (fd < 0)
-        return status;
-    warnings = client_memory(fdopen(fd, "r"));
-    while (getline(&line, &size, warnings) > 0)
-        client_warn("%.*s", (int)strcspn(line, "\n"), line);
-    free(line);
-    fclose(warnings);
-    return status;
-}
-
-static int stop_and_break_locks(struct client *c, pid_t pid)
-{
-    struct listed_holders own = {0};
+    struct listed_holders own = own_locks(c);
     size_t n_held = 0;
     int status;
 
-    add_own_locks(c, &own);
     for (size_t i = 0; i < own.n; i++)
         if (!strcmp(own.list[i].state, "holds"))
             own.list[n_held++] = own.list[i];
     own.n = n_held;
-    status = end_and_name_dropped_writes(c, pid);
+    status = daemon_end(c, daemon);
     if (!status && own.n) {
         printf("the stop has broken these locks:\n");
         holders_print(c, &own);
@@ -121,25 +143,37 @@ static int stop_and_break_locks(struct client *c, pid_t pid)
     return status;
 }
 
-/* The daemon serves while the holders end, so that they can finish their writes. It also grants
- * locks meanwhile. Those holders are ended afterwards, before their locks expire. */
-static int stop_and_end_holders(struct client *c, pid_t pid, const char *device, int64_t grace_ns)
+/* The limit is for a bind mount, which the daemon does not remove. */
+static void await_detach(const char *mountpoint, const char *device)
 {
-    struct holder_search search = {.device = device, .daemon = pid};
-    bool have_ended;
-    int status;
+    const int64_t until_ns = clock_boottime_ns() + DETACH_S * SECOND;
+    char found[32], type[64];
 
-    if (kill(pid, 0)) /* no holder is ended for a stop that will be refused */
-        return end_process(c, pid);
-    add_own_locks(c, &search.locks);
+    while (proc_find_mount(mountpoint, found, type) && !strcmp(found, device) &&
+           clock_boottime_ns() < until_ns)
+        (void)poll(NULL, 0, LOOK_MS);
+}
+
+/* The mount ends before any holder gets a signal. Otherwise a job's shell, pipe or trap would
+ * publish what the job had written until then. The daemon keeps the locks meanwhile. */
+static int stop_and_end_holders(struct client *c, const struct daemon *daemon, const char *device,
+                                int64_t grace_ns)
+{
+    struct holder_search search = {.device = device, .locks = own_locks(c), .daemon = daemon->pid};
+    const int holders_s = (int)MIN(grace_ns / SECOND + SPARE_S, INT_MAX);
+    const int status = daemon_signal(c, daemon, search.locks.n ? holders_s : 0);
+    bool have_ended;
+
+    if (status)
+        return status;
+    await_detach(endpoint_name(c), device);
     have_ended = stop_holders(&search, grace_ns);
-    add_own_locks(c, &search.locks);
-    status = end_and_name_dropped_writes(c, pid);
-    search.daemon = 0;
+    daemon_await(daemon);
+    search.daemon = 0; /* a job of `quorumfs lock` may have a longer grace than the daemon allows */
     if (!stop_holders(&search, SECOND) || !have_ended)
         return client_fail(c, "not all holders of locks at %s have ended in time",
                            endpoint_name(c));
-    return status;
+    return 0;
 }
 
 static int find_daemon(struct client *c, int64_t *pid)
@@ -162,6 +196,7 @@ int client_stop(struct client *c)
     char device[32] = "", type[64];
     int64_t pid = 0, grace_ns = 0;
     int status = client_time(c, CLIENT_GRACE, &grace_ns);
+    struct daemon daemon;
     bool is_mount;
 
     if (!status && c->option[CLIENT_KEEP_MOUNT] && c->option[CLIENT_GRACE])
@@ -188,9 +223,13 @@ int client_stop(struct client *c)
     status = find_daemon(c, &pid);
     if (status)
         return status;
+    daemon = daemon_open(c, (pid_t)pid);
     if (c->option[CLIENT_KEEP_MOUNT])
-        return end_process(c, (pid_t)pid);
-    if (c->option[CLIENT_GRACE])
-        return stop_and_end_holders(c, (pid_t)pid, device, grace_ns);
-    return stop_and_break_locks(c, (pid_t)pid);
+        status = daemon_end(c, &daemon);
+    else if (c->option[CLIENT_GRACE])
+        status = stop_and_end_holders(c, &daemon, device, grace_ns);
+    else
+        status = stop_and_break_locks(c, &daemon);
+    daemon_close(&daemon);
+    return status;
 }

@@ -26,7 +26,6 @@ struct process_set {
 struct ending {
     const struct holder_search *search;
     struct process_set holders, spared;
-    struct process_set keepers; /* of `quorumfs lock`; they end their jobs by themselves */
     /* Copies of the holders' descriptors. Without them a lock would pass on when its last owner
      * dies, although a descendant that has not inherited the descriptor is still at work. */
     int *copies;
@@ -122,8 +121,6 @@ static void find_spared(struct ending *e)
         const bool runs_job = e->search->daemon && !strcmp(p->name, CHILD_KEEPER_NAME) &&
                               has_locked_file(e->search, p->pid);
 
-        if (runs_job)
-            set_add(&e->keepers, p);
         if (runs_job || p->pid == getpid() || p->pid == e->search->daemon)
             set_add(&e->spared, p);
     }
@@ -170,11 +167,10 @@ static void await_holders(struct ending *e, int64_t ns, bool kills)
 {
     const int64_t until_ns = clock_boottime_ns() + ns;
 
-    while ((e->holders.n || (e->keepers.n && !kills)) && clock_boottime_ns() < until_ns) {
+    while (e->holders.n && clock_boottime_ns() < until_ns) {
         if (kills)
             set_signal(&e->holders, SIGKILL);
         (void)poll(NULL, 0, POLL_MS);
-        set_remove_ended(&e->keepers);
         set_remove_ended(&e->holders);
         add_descendants(e, &e->holders);
     }
@@ -198,8 +194,6 @@ bool stop_holders(const struct holder_search *search, int64_t grace_ns)
     fflush(stdout);
     add_descendants(&e, &e.holders);
     set_signal(&e.holders, SIGTERM);
-    for (size_t i = 0; i < e.keepers.n; i++)
-        child_ask_to_end(e.keepers.list[i].pid);
     await_holders(&e, grace_ns, false);
     await_holders(&e, KILL_MS * MS, true);
     for (size_t i = 0; i < e.holders.n; i++)
@@ -209,6 +203,5 @@ bool stop_holders(const struct holder_search *search, int64_t grace_ns)
     free(e.copies);
     free(e.holders.list);
     free(e.spared.list);
-    free(e.keepers.list);
     return !e.holders.n;
 }

@@ -12,8 +12,8 @@
 struct holder_search {
     const char *device; /* of the mount: "MAJOR:MINOR" */
     struct listed_holders locks;
-    /* 0: it has ended. While it runs, it is spared, and the jobs of `quorumfs lock` are ended by
-     * their keepers, with their own grace. */
+    /* 0: it has ended. While it runs, it is spared. So are the jobs of `quorumfs lock`, which end
+     * with their own grace when it stops. */
     pid_t daemon;
 };
 
