@@ -25,6 +25,24 @@ assert seen == b"10.0.0.7:80", seen
 END
 }
 
+@test "the views whose files can change treat splice and sendfile as the tree does" {
+    local q=$MNT/.quorum t=${T#"$MNT/"} file
+    try_splice() {
+        within 60 python3 -c 'import os
+try: print(os.splice(0, os.pipe()[1], 99))
+except OSError as error: print(error, os.read(0, 99))' <"$1"
+    }
+    put f value
+    mkdir "$q/leases/w" "$q/txn/t"
+    echo 600 >"$q/leases/w/ttl"
+    put "$q/leases/w/keys/k" value
+    for file in "local/$t/f" leases/w/keys/k "txn/t/tree/$t/f"; do
+        same "splice of $file" "$(try_splice "$q/$file")" "$(try_splice f)"
+        same "sendfile of $file" "$(within 60 python3 "$BATS_TEST_DIRNAME/copiers.py" by_sendfile "$q/$file")" value
+    done
+    rmdir "$q/leases/w" "$q/txn/t"
+}
+
 @test "sendfile, a splice with an offset, and a mapping are served, also after a refusal" {
     put f value
     same busybox "$(busybox cat f)" value

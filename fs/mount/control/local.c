@@ -16,6 +16,7 @@
 #include "fs/mount/file/content.h"
 #include "fs/mount/host/opened.h"
 #include "fs/mount/host/view.h"
+#include "fs/mount/tree/splice.h"
 #include "fs/mount/tree/tree.h"
 
 enum { PAGE_NAMES = 256 }; /* names that an open directory keeps in memory */
@@ -95,6 +96,19 @@ static void local_readlink(fuse_req_t req, fuse_ino_t node)
     else
         fuse_reply_readlink(req, buf_cstr(&target));
     buf_fini(&target);
+}
+
+static void reply_content(fuse_req_t req, fuse_ino_t node, size_t size, off_t off,
+                          struct fuse_file_info *fi)
+{
+    (void)node;
+    control__read(req, size, off, fi);
+}
+
+static void local_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off,
+                       struct fuse_file_info *fi)
+{
+    splice_read_view(req, node, size, off, fi, reply_content);
 }
 
 static void local_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
@@ -269,6 +283,7 @@ const struct control_view control__local_view = {
     .getattr = local_getattr,
     .readlink = local_readlink,
     .open = local_open,
+    .read = local_read,
     .opendir = local_opendir,
     .readdir = local_readdir,
     .releasedir = opened_dir_release,

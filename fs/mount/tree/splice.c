@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "fs/mount/file/handle.h"
+#include "fs/mount/host/kernel.h"
 #include "fs/mount/host/proc.h"
 #include "fs/mount/tree/tree.h"
 #include "fs/mount/wait/until.h"
@@ -24,6 +25,7 @@ struct page_read {
     _Atomic enum verdict verdict;
     pid_t tid;
     int wake; /* owned by the thread, which may outlive the mount */
+    splice_serve_cb serve;
     fuse_ino_t node;
     size_t size;
     off_t off;
@@ -93,8 +95,25 @@ static void answer(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t
     else if (req && r->verdict == REFUSE)
         fuse_reply_err(req, EINVAL);
     else if (req)
-        file_read(req, r->node, r->size, r->off, &r->fi);
+        r->serve(req, r->node, r->size, r->off, &r->fi);
     page_read_unref(r);
+}
+
+static void serve_or_refuse(fuse_req_t req, fuse_ino_t node, size_t size, off_t off,
+                            struct fuse_file_info *fi, splice_serve_cb serve)
+{
+    const pid_t tid = fuse_req_ctx(req)->pid;
+    struct page_read *r = tid > 0 && kernel_reads_page(fi) ? malloc(sizeof *r) : NULL;
+
+    if (r)
+        *r = (struct page_read){
+            .refs = 2, .tid = tid, .serve = serve, .node = node, .size = size, .off = off, .fi = *fi};
+    if (r && start_look(fs_of(req), r)) {
+        until_wait(req, is_decided, answer, r);
+        return;
+    }
+    free(r);
+    serve(req, node, size, off, fi);
 }
 
 /* Programs turn to read(2) only before they have copied anything. Behind the start of a file, they
@@ -107,17 +126,17 @@ static bool may_refuse(const struct handle *h, off_t off)
 void splice_read_pages(fuse_req_t req, fuse_ino_t node, size_t size, off_t off,
                        struct fuse_file_info *fi)
 {
-    const struct handle *h = (const struct handle *)(uintptr_t)fi->fh;
-    const pid_t tid = fuse_req_ctx(req)->pid;
-    struct page_read *r = tid > 0 && may_refuse(h, off) ? malloc(sizeof *r) : NULL;
+    if (may_refuse((const struct handle *)(uintptr_t)fi->fh, off))
+        serve_or_refuse(req, node, size, off, fi, file_read);
+    else
+        file_read(req, node, size, off, fi);
+}
 
-    if (r)
-        *r = (struct page_read){
-            .refs = 2, .tid = tid, .node = node, .size = size, .off = off, .fi = *fi};
-    if (r && start_look(h->fs, r)) {
-        until_wait(req, is_decided, answer, r);
-        return;
-    }
-    free(r);
-    file_read(req, node, size, off, fi);
+void splice_read_view(fuse_req_t req, fuse_ino_t node, size_t size, off_t off,
+                      struct fuse_file_info *fi, splice_serve_cb serve)
+{
+    if (off == 0)
+        serve_or_refuse(req, node, size, off, fi, serve);
+    else
+        serve(req, node, size, off, fi);
 }

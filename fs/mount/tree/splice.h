@@ -9,8 +9,14 @@
 
 #include "fs/mount/fs.h"
 
-/* As file_read for a READ of pages, unless that is caused by such a splice. */
+/* As file_read, unless it is a READ of pages that is caused by such a splice. */
 void splice_read_pages(fuse_req_t req, fuse_ino_t node, size_t size, off_t off,
                        struct fuse_file_info *fi);
+
+/* The same for a view whose open files are no handles. */
+typedef void (*splice_serve_cb)(fuse_req_t req, fuse_ino_t node, size_t size, off_t off,
+                                struct fuse_file_info *fi);
+void splice_read_view(fuse_req_t req, fuse_ino_t node, size_t size, off_t off,
+                      struct fuse_file_info *fi, splice_serve_cb serve);
 
 #endif

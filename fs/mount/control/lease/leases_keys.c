@@ -31,6 +31,7 @@
 #include "fs/mount/host/opened.h"
 #include "fs/mount/host/perm.h"
 #include "fs/mount/host/view.h"
+#include "fs/mount/tree/splice.h"
 #include "fs/mount/tree/tree.h"
 #include "fs/mount/wait/numbers.h"
 #include "fs/mount/wait/pending.h"
@@ -562,7 +563,7 @@ const struct control_view control__lease_keys_view = {
     .getattr = keys_getattr,
     .setattr = keys_setattr,
     .open = keys_open,
-    .read = file_read,
+    .read = splice_read_pages,
     .write = keys_write,
     .flush = keys_flush,
     .fsync = keys_fsync,

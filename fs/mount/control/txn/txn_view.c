@@ -23,6 +23,7 @@
 #include "fs/mount/control/txn/txn.h"
 #include "fs/mount/host/opened.h"
 #include "fs/mount/host/view.h"
+#include "fs/mount/tree/splice.h"
 #include "fs/mount/tree/tree.h"
 #include "fs/mount/wait/numbers.h"
 #include "fs/mount/wait/work.h"
@@ -442,7 +443,7 @@ static void tree_create(fuse_req_t req, fuse_ino_t parent, const char *name, mod
     tree_create_again(req, &(struct making){.handle = tree_create_again, .parent = parent, .name = name, .mode = mode, .fi = *fi});
 }
 
-static void tree_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
+static void reply_content(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi)
 {
     const struct txn_file *f = (const struct txn_file *)(uintptr_t)fi->fh;
     const struct buf *bytes = &f->snapshot;
@@ -455,6 +456,17 @@ static void tree_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, s
         reply_err(req, err);
     else
         control__reply_bytes(req, bytes, size, off);
+}
+
+static void tree_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off,
+                      struct fuse_file_info *fi)
+{
+    const struct txn_file *f = (const struct txn_file *)(uintptr_t)fi->fh;
+
+    if (f->writable)
+        reply_content(req, node, size, off, fi);
+    else
+        splice_read_view(req, node, size, off, fi, reply_content);
 }
 
 static void tree_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, off_t off, struct fuse_file_info *fi)
