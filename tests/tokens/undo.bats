@@ -101,8 +101,9 @@ take_first_advice() {
     done
     printf 'prompt\truns\t%s\t5\t6\t7\t0\t0\t\n' "$T/db" >"$M1/.quorum/followers"
     setpriv --reuid 1234 --regid 1234 --clear-groups cat "$M1/.quorum/delays" >seen
-    same lines "$(grep -F "$T/" seen | cut -f1-3,5- | sort -u)" \
-        "$(printf '1\t\t0\t\tdue\t%s\t5\t0\t7\t60\t0\t\n' "$T"/{conf/gone,conf/unlisted,link})"
+    same lines "$(grep -F "$T/" seen | cut -f2,3,5- | LC_ALL=C sort -u)" \
+        "$(printf '\t0\t\tdue\t%s\t5\t0\t7\t60\t0\t%b\n' "$T/conf/gone" '' "$T/conf/unlisted" '' \
+            "$T/link" link "$T/link" 'link\t\t\tpartial')"
 }
 
 @test "after a compaction a quiet path is no obstacle, but an older change is" {
@@ -204,6 +205,78 @@ take_first_advice() {
     edit 'cp $BAD site; cp $BAD other'
     is_refused "$D/site"
     take_first_advice
+}
+
+@test "nor one in another path of the follower's token" {
+    quorumfs publish good "$M1/$T/host"
+    chown -R 1234 "$D"
+    quorumfs token create "$T-two" --read "$T/conf" --read "$T/host" -o two --mount "$M1"
+    follow_late "$T" --token-file two
+    edit 'cp $BAD ../host/site; cp $BAD site'
+    is_refused "$M1/$T"
+    ROLLER=as_user is_refused "$D"
+    is_refused "$D"
+    eval "$(grep -om1 'quorumfs rollback .*' said)"
+    quorumfs rollback "$D" --now --wait
+    same files "$(cat live/{host,conf}/site)" $'good\ngood'
+}
+
+@test "nor the switch of a link, whether the follower has seen it or not" {
+    once() { quorumfs follow "$M1/$T/current" live --delay 1h --once; }
+    edit 'cp -r . ../green; cp $BAD ../green/site; chown -R 1234 ../green; ln -s conf ../current'
+    once
+    edit 'ln -sfn green ../current; cp $BAD ../green/other'
+    for _ in unseen seen; do
+        is_refused "$M1/$T/green/other"
+        ROLLER=as_user is_refused "$M1/$T/green/other"
+        once
+    done
+}
+
+@test "the switch of a link to a new directory can be undone at once" {
+    edit 'ln -s conf ../current'
+    follow_late "$M1/$T/current"
+    edit 'mkdir ../green; cp $BAD ../green/site; ln -sfn green ../current'
+    wait_until 30 grep "$T/green" "$M1/.quorum/followers"
+    quorumfs rollback "$M1/$T" --now --wait
+    is_spared
+}
+
+@test "a follower that is not running has only the copy that it has reported" {
+    is_past() { (($(date +%s) > $1)); }
+    quorumfs follow "$D" live --delay 1s --once
+    edit 'cp $BAD site'
+    wait_until 30 is_past $(($(date +%s) + 2))
+    edit 'chmod 640 site'
+    is_refused "$D"
+}
+
+@test "who sees only a part of what a delayed follower copies is warned, and learns no name" {
+    warnings() { "$@" --now -n 2>&1 | grep -oE 'files that you may not see|secret|dry run' | sort | xargs; }
+    local warned='dry run files that you may not see'
+    mkdir -m 700 "$M1/$T/secret"
+    chown -R 1234 "$D"
+    quorumfs token create "$T-ci" --publish "$T/conf" -o ci --mount "$M1"
+    quorumfs follow "$D" narrow --delay 1h --once
+    edit 'cp $BAD site'
+    same token "$(warnings quorumfs rollback "$T/conf" --token-file ci)" 'dry run'
+    same user "$(warnings as_user rollback "$D")" 'dry run'
+    quorumfs follow "$M1/$T" wide --delay 1h --once
+    same token "$(warnings quorumfs rollback "$T/conf" --token-file ci)" "$warned"
+    same user "$(warnings as_user rollback "$D")" "$warned"
+    same root "$(warnings quorumfs rollback "$D")" 'dry run'
+}
+
+@test "rollout --forget drops a delayed follower that was stopped" {
+    quorumfs follow "$D" by-cron --delay 1h --once
+    follow_late "$T/conf" --token-file token
+    kill "${jobs[-1]}"
+    wait "${jobs[-1]}" || true # it dies of the signal
+    rollout_says 'nobody follows it'
+    edit 'cp $BAD site; chmod 640 site'
+    is_refused "$D"
+    quorumfs rollout "$D" --forget
+    quorumfs rollback "$D" --now -n
 }
 
 @test "a follower that the rollback does not reach is no obstacle" {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "fs/cmd/base/path.h"
 #include "fs/cmd/endpoint/endpoint.h"
@@ -11,15 +12,15 @@
 #include "fs/cmd/files/last_change.h"
 #include "fs/cmd/files/rollout.h"
 #include "fs/cmd/files/save.h"
-#include "store/base/clock.h"
 #include "store/base/units.h"
 
-enum { CHOICES_MAX = 16, DELAYS_MAX = 16 };
+enum { CHOICES_MAX = 16 };
 
 /* The changes of a path that a follower has not taken yet. */
 struct backlog {
     struct patch touched;
     const char *except; /* a path below it that does not count; may be NULL */
+    bool is_apart;      /* it has nothing in common with the path of the rollback */
     int64_t after, last;
     int64_t newest;        /* of the revisions that were added */
     int64_t member, pid;   /* of its writer */
@@ -161,7 +162,7 @@ static int find_compacted(struct backlog *b, int64_t runs)
     return status;
 }
 
-/* ---- One follower ---- */
+/* ---- One path ---- */
 
 static bool is_pending(const struct backlog *b)
 {
@@ -179,112 +180,220 @@ static int fill_backlog(const struct pending_query *q, int64_t runs, struct back
     return status;
 }
 
-/* `path` is one that the follower reads. It gets what is within the rollback's path as of the
+/* What a path has in common with that of the rollback, or NULL. */
+static const char *common_path(const struct pending_query *q, const char *path)
+{
+    if (path_is_within(path, q->path))
+        return path;
+    return path_is_within(q->path, path) ? q->path : NULL;
+}
+
+/* `path` is one that a hurried follower reads. It gets what is within the rollback's path as of the
  * target, and the rest as it is now. */
 static int find_backlog(const struct pending_query *q, const char *path, int64_t runs,
                         struct backlog *b)
 {
-    const bool is_inside = path_is_within(path, q->path);
-    struct patch common = {.c = q->c, .path = is_inside ? path : q->path, .skips_swap_files = true};
-    bool is_reached;
+    const char *common = common_path(q, path);
+    struct patch touched = {.c = q->c, .path = common, .skips_swap_files = true};
     int status;
 
-    if (!is_inside && !path_is_within(q->path, path))
-        return 0;
-    status = patch_touch_between(&common, q->target, q->head);
-    is_reached = common.touched != NULL;
-    patch_clear(&common);
-    if (status || !is_reached)
+    *b = (struct backlog){.touched = touched, .last = q->target};
+    status = common ? fill_backlog(q, runs, b) : 0;
+    if (status || is_pending(b) || common == path)
         return status;
-    *b = (struct backlog){.touched = common, .last = q->target};
-    status = fill_backlog(q, runs, b);
-    if (status || is_pending(b) || is_inside)
-        return status;
-    common.path = path;
-    *b = (struct backlog){.touched = common, .except = q->path, .last = q->head};
+    touched.path = path;
+    *b = (struct backlog){
+        .touched = touched, .except = common, .is_apart = !common, .last = q->head};
     return fill_backlog(q, runs, b);
 }
 
-/* The time of the first change behind a revision; 0: the log shows none. */
-static int64_t first_change_ns(const struct pending_query *q, const char *path, int64_t after)
+/* The log leaves out what is in a directory that the user may not read. */
+static bool has_closed_directory(const struct pending_query *q, const char *path)
 {
-    struct events events = {0};
-    int64_t ns;
+    struct side empty = SIDE_EMPTY, tree = {.root = -1, .top = ""};
+    struct comparison k = {.c = q->c, .old = &empty, .new = &tree, .names_only = true};
+    bool is_closed;
 
-    while (events.n == 0 && after < q->head)
-        if (events_read_some(q->c, path, &after, q->head, &events))
-            break;
-    ns = events.n ? events.list[0].time_ns : 0;
-    events_free(&events);
-    return ns;
-}
-
-/* The newest revision after which the follower's path was quiet for its delay, or 0. Each change
- * starts the delay anew, so an older one may still wait. */
-static int64_t last_due(const struct pending_query *q, const struct follower_report *f)
-{
-    int64_t until_ns = clock_realtime_ns();
-
-    for (int i = 0; i < DELAYS_MAX && f->delay_s < until_ns / SECOND; i++) {
-        const int64_t rev = revision_at_time(q->c, until_ns - f->delay_s * SECOND);
-        const int64_t next_ns = rev > f->runs ? first_change_ns(q, f->path, rev) : 0;
-
-        if (!next_ns || next_ns >= until_ns)
-            return rev;
-        until_ns = next_ns;
-    }
-    return 0;
-}
-
-/* A revision that --now cannot hasten for the follower. One that is not running takes what was due
- * at its next start. */
-static int64_t revision_of(const struct pending_query *q, const struct follower_report *f)
-{
-    const int64_t due = f->life != FOLLOWER_RUNNING || f->runs < q->oldest ? last_due(q, f) : 0;
-
-    return MAX(f->runs, due);
+    if (!endpoint_rules(q->c)->root || geteuid() == 0)
+        return false;
+    is_closed = revision_open(q->c, q->head, path, REVISION_DEEP, &tree) || compare(&k, path, true);
+    compare_fini(&k);
+    side_close(&tree);
+    return is_closed;
 }
 
 /* ---- All followers ---- */
 
-static int by_state(const void *a, const void *b)
+struct delayed {
+    bool is_hurried; /* by the rollback, and so in all of its paths */
+    bool moves_back; /* the rollback undoes a change of a link that has led it to its path */
+};
+
+/* A path that a delayed follower copies, or a link that leads there. */
+struct place {
+    const char *path;
+    bool is_link;
+    int64_t runs;
+    const struct follower_report *report;
+    struct delayed *follower;
+};
+
+struct survey {
+    struct place *places; /* owned */
+    size_t n, cap;
+    bool has_unknown, has_hidden, has_moved, may_hide_removal;
+    struct backlog first; /* the one to undo first, */
+    const char *name;     /* and its follower */
+};
+
+static int by_name(const struct follower_report *x, const struct follower_report *y)
+{
+    const int order = strcmp(x->host, y->host);
+
+    if (x->machine != y->machine)
+        return x->machine < y->machine ? -1 : 1;
+    if (x->uid != y->uid)
+        return x->uid < y->uid ? -1 : 1;
+    return order ? order : strcmp(x->name, y->name);
+}
+
+static int by_process(const void *a, const void *b)
 {
     const struct follower_report *x = a, *y = b;
+    const int order = by_name(x, y);
+
+    return order ? order : (x->process > y->process) - (x->process < y->process);
+}
+
+static int by_place(const void *a, const void *b)
+{
+    const struct place *x = a, *y = b;
     const int order = strcmp(x->path, y->path);
 
-    if (x->runs != y->runs)
-        return x->runs < y->runs ? -1 : 1;
-    if (x->delay_s != y->delay_s)
-        return x->delay_s < y->delay_s ? -1 : 1;
-    if (x->life != y->life)
-        return x->life < y->life ? -1 : 1;
-    return order ? order : strcmp(x->links, y->links);
+    return order ? order : (x->runs > y->runs) - (x->runs < y->runs);
+}
+
+/* Another member has a newer copy of that follower on record, or was told to forget it. */
+static bool is_superseded(const struct follower_reports *all, const struct follower_report *f)
+{
+    if (f->machine || f->life != FOLLOWER_DEPARTED)
+        return false;
+    for (const struct follower_report *x = all->list; x < all->list + all->n; x++)
+        if (!by_name(x, f) &&
+            (x->runs > f->runs || (!x->runs && !x->process && x->age_s <= f->age_s)))
+            return true;
+    return f->age_s == ROLLOUT_SETTLED_AGE;
+}
+
+static void add_places(struct client *c, const struct follower_report *f, struct delayed *follower,
+                       struct survey *s)
+{
+    const bool is_current = f->life == FOLLOWER_RUNNING && f->state == FOLLOWER_RUNS;
+    char *links = client_format(c, "%s", f->links);
+
+    for (const char *path = f->path; links; path = strsep(&links, "\n")) {
+        if (ARRAY_RESERVE(s->places, s->cap, s->n + 1)) {
+            s->has_unknown = true;
+            return;
+        }
+        s->places[s->n++] =
+            (struct place){.path = path,
+                           .is_link = path != f->path || (!*f->name && !strcmp(f->why, "link")),
+                           .runs = is_current ? MAX(f->runs, f->seen) : f->runs,
+                           .report = f,
+                           .follower = follower};
+    }
 }
 
 /* A follower without a delay, or without a first copy, takes each change at once anyway. */
-static int collect_delayed(const struct pending_query *q, struct follower_reports *out)
+static void collect_places(struct client *c, struct survey *s)
 {
     struct rollout rollout = {0};
-    size_t n = 0;
-    int status = rollout_begin(q->c, q->path, NULL, &rollout);
+    struct follower_reports *all = &rollout.known;
+    struct delayed *follower;
 
-    *out = rollout.known;
-    if (status) /* only root on a member, and a token, may know their names */
-        status = reports_collect_delays(q->c, q->path, out);
-    for (size_t i = 0; i < out->n; i++) {
-        struct follower_report f = out->list[i];
-
-        out->n_away += f.silence == SILENCE_OVERFLOW;
-        if (f.age_s == ROLLOUT_SETTLED_AGE || !f.runs || !f.delay_s)
-            continue;
-        if (f.life == FOLLOWER_RUNNING && f.state == FOLLOWER_RUNS)
-            f.runs = MAX(f.runs, f.seen);
-        out->list[n++] = f;
+    /* Only root on a member, and a token, may know their names. */
+    s->has_unknown =
+        (rollout_begin(c, "", NULL, &rollout) && reports_collect_delays(c, "", all)) || all->n_away;
+    if (all->n == 0)
+        return;
+    qsort(all->list, all->n, sizeof *all->list, by_process);
+    follower = client_keep(c, calloc(all->n, sizeof *follower));
+    for (const struct follower_report *f = all->list; f < all->list + all->n; f++) {
+        if (f > all->list && by_process(f - 1, f))
+            follower++;
+        s->has_unknown = s->has_unknown || f->silence == SILENCE_OVERFLOW;
+        if (f->runs && f->delay_s && !is_superseded(all, f))
+            add_places(c, f, follower, s);
     }
-    out->n = n;
-    if (n > 1)
-        qsort(out->list, n, sizeof *out->list, by_state);
-    return status;
+    if (s->n > 1)
+        qsort(s->places, s->n, sizeof *s->places, by_place);
+}
+
+static bool has_changed(const struct pending_query *q, const char *path, int64_t after,
+                        struct survey *s)
+{
+    struct patch p = {.c = q->c, .path = path, .skips_swap_files = true};
+    bool is_touched;
+
+    if (path && after < q->head && patch_touch_between(&p, MAX(after, q->oldest), q->head))
+        s->has_unknown = true;
+    is_touched = p.touched != NULL;
+    patch_clear(&p);
+    return is_touched;
+}
+
+/* A link that has changed since the report may lead to the path of the rollback by now. */
+static void find_hurried(const struct pending_query *q, struct survey *s)
+{
+    bool is_reached = false;
+
+    for (size_t i = 0; i < s->n; i++) {
+        const struct place *p = &s->places[i];
+
+        if (i == 0 || strcmp(p[-1].path, p->path) != 0)
+            is_reached = has_changed(q, common_path(q, p->path), q->target, s);
+        if (is_reached || (p->is_link && has_changed(q, p->path, p->report->seen, s)))
+            p->follower->is_hurried = true;
+        if (is_reached && p->is_link && p->report->seen > q->target)
+            p->follower->moves_back = s->has_moved = true;
+    }
+}
+
+/* The commands for a backlog that is not apart have --now, so they must leave no other one. */
+static bool comes_before(const struct backlog *a, const struct backlog *b)
+{
+    if (a->is_apart != b->is_apart)
+        return a->is_apart;
+    return !b->compacted && (a->compacted || a->oldest[0].before < b->oldest[0].before);
+}
+
+static void find_first_backlog(const struct pending_query *q, struct survey *s)
+{
+    const struct place *last = NULL;
+
+    for (size_t i = 0; i < s->n; i++) {
+        const struct place *p = &s->places[i];
+        struct backlog b;
+
+        if (!p->follower->is_hurried)
+            continue;
+        s->has_hidden = s->has_hidden || p->report->is_partial;
+        if ((last && !by_place(last, p)) ||
+            (p->follower->moves_back && !p->is_link &&
+             !has_changed(q, common_path(q, p->path), q->target, s)))
+            continue;
+        if (!s->has_hidden && !p->is_link && (!last || strcmp(last->path, p->path) != 0))
+            s->has_hidden = has_closed_directory(q, p->path);
+        last = p;
+        if (find_backlog(q, p->path, p->runs, &b)) {
+            s->has_unknown = true;
+        } else if (is_pending(&b) && (!s->name || comes_before(&b, &s->first))) {
+            s->first = b;
+            s->name = p->report->name;
+        }
+        s->may_hide_removal = s->may_hide_removal || b.may_hide_removal;
+    }
 }
 
 static int refuse(const struct pending_query *q, const struct backlog *b, const char *who_lacks)
@@ -299,9 +408,13 @@ static int refuse(const struct pending_query *q, const struct backlog *b, const 
         const struct choice *x = &b->oldest[i];
         const char *rest = x->last ? client_format(c, " up to %" PRId64, x->last) : "";
 
-        client_warn("to undo revision %s%s too: %s --now", x->name, rest,
-                    endpoint_how_to_undo(c, b->except ? b->touched.path : q->path,
-                                         x->before < q->target ? x->before : q->target));
+        if (b->is_apart)
+            client_warn("to undo revision %s%s too, repeat your command after this one: %s",
+                        x->name, rest, endpoint_how_to_undo(c, b->touched.path, x->before));
+        else
+            client_warn("to undo revision %s%s too: %s --now", x->name, rest,
+                        endpoint_how_to_undo(c, b->except ? b->touched.path : q->path,
+                                             x->before < q->target ? x->before : q->target));
     }
     if (b->n_choices > CHOICES_MAX)
         client_warn("quorumfs log shows %zu more", b->n_choices - CHOICES_MAX);
@@ -329,35 +442,26 @@ static int check_unknown(const struct pending_query *q)
 
 int pending_check(const struct pending_query *q)
 {
-    struct follower_reports reports = {0};
-    bool is_known = !collect_delayed(q, &reports) && reports.n_away == 0;
-    bool may_hide_removal = false;
+    struct survey s = {0};
 
+    collect_places(q->c, &s);
+    find_hurried(q, &s);
+    find_first_backlog(q, &s);
+    free(s.places);
     buf_clear(q->c->why);
-    for (size_t i = 0; i < reports.n; i++) {
-        const struct follower_report *f = &reports.list[i];
-        char *links = client_format(q->c, "%s", f->links);
-        int64_t runs;
-
-        if (i > 0 && !by_state(f - 1, f))
-            continue;
-        runs = revision_of(q, f);
-        for (const char *path = f->path; links; path = strsep(&links, "\n")) {
-            struct backlog b = {0};
-
-            if (find_backlog(q, path, runs, &b))
-                is_known = false;
-            else if (is_pending(&b))
-                return refuse(q, &b,
-                              *f->name ? client_format(q->c, "the follower %s has not", f->name)
-                                       : "a delayed follower has not");
-            may_hide_removal = may_hide_removal || b.may_hide_removal;
-            buf_clear(q->c->why);
-        }
-    }
-    if (may_hide_removal)
+    if (s.has_hidden)
+        client_warn("a delayed follower also copies files that you may not see: if it still delays "
+                    "a change of those, --now delivers that too");
+    if (s.name)
+        return refuse(q, &s.first,
+                      *s.name ? client_format(q->c, "the follower %s has not", s.name)
+                              : "a delayed follower has not");
+    if (s.has_moved)
+        client_warn("a link leads a delayed follower back to another path: if that has changed "
+                    "meanwhile, --now delivers that too");
+    if (s.may_hide_removal)
         client_warn("the history begins at revision %" PRId64
                     ": if a follower still delays a removal from before, --now delivers that too",
                     q->oldest);
-    return is_known ? 0 : check_unknown(q);
+    return s.has_unknown ? check_unknown(q) : 0;
 }

@@ -96,6 +96,7 @@ static bool parse(char *line, struct follower_report *r)
                                   .uid = number(field[UID]),
                                   .age_s = number(field[AGE])};
     r->process = line && !r->machine ? number(line) : 0;
+    r->is_partial = line && strstr(line, "\tpartial");
     while (r->state < FOLLOWER_SILENT && strcmp(field[STATE], reports_state_name(r->state)) != 0)
         r->state++;
     r->life = follower_life_of(field[STATE], r->age_s);

@@ -36,6 +36,7 @@ struct follower_report {
     const char *host;
     int64_t uid, age_s;
     int64_t process; /* of a follower with a token: a random number; else 0 */
+    bool is_partial; /* it has a delay, and reads more than the caller is shown */
 };
 
 struct follower_reports {

@@ -525,9 +525,11 @@ static int forget_lost(struct rollout *r)
     if (endpoint_status(r->c, "member", &self))
         return OPTS_EXIT_FAILED;
     for (struct follower_report *f = r->known.list; f < r->known.list + r->known.n; f++) {
+        const bool is_retired =
+            f->life == FOLLOWER_DEPARTED && f->delay_s && f->age_s != ROLLOUT_SETTLED_AGE;
         int error;
 
-        if (f->life != FOLLOWER_LOST || f->silence == SILENCE_OVERFLOW)
+        if ((f->life != FOLLOWER_LOST && !is_retired) || f->silence == SILENCE_OVERFLOW)
             continue;
         if (f->machine && f->machine != self) {
             client_warn("only %s can forget \"%s\": there, as root, write that name to "

@@ -15,6 +15,7 @@ struct opening {
     struct fuse_file_info fi;
     struct perm who;
     struct buf all, shown;
+    bool is_partial; /* a line of the present follower is left out */
 };
 
 static bool allows(const struct perm *who, const struct store_attr *dir, unsigned want)
@@ -70,10 +71,27 @@ static int show_line(struct opening *o, struct store_reader *reader, const char 
     }
     len = strcspn(path, "\t");
     err = visible_length(reader, &o->who, path, len, &visible);
+    o->is_partial = o->is_partial || err == QE_ACCES;
     if (err)
         return err == QE_ACCES ? 0 : err;
     return buf_printf(&o->shown, "%.*s%s\n", (int)((size_t)(path - line) + visible), line,
                       path + len);
+}
+
+/* Takes the lines that have the same first field. The last one that is shown says if any is not. */
+static int show_follower(struct opening *o, struct store_reader *reader, char **rest)
+{
+    const char *first = *rest;
+    const size_t before = o->shown.len, len = strcspn(first, "\t\n") + 1;
+    int err = 0;
+
+    o->is_partial = false;
+    while (!err && *rest && !strncmp(*rest, first, len))
+        err = show_line(o, reader, strsep(rest, "\n"));
+    if (err || !o->is_partial || o->shown.len == before)
+        return err;
+    o->shown.len--;
+    return buf_printf(&o->shown, "\t\t\tpartial\n");
 }
 
 static int make_text(struct fs *fs, struct store_reader *reader, void *data)
@@ -82,7 +100,7 @@ static int make_text(struct fs *fs, struct store_reader *reader, void *data)
     int err = buf_append(&o->all, "", 1);
 
     for (char *rest = (char *)o->all.data; !err && rest && *rest;)
-        err = work_stopping(fs) ? QE_SHUTDOWN : show_line(o, reader, strsep(&rest, "\n"));
+        err = work_stopping(fs) ? QE_SHUTDOWN : show_follower(o, reader, &rest);
     return err;
 }
 

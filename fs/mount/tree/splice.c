@@ -106,8 +106,13 @@ static void serve_or_refuse(fuse_req_t req, fuse_ino_t node, size_t size, off_t 
     struct page_read *r = tid > 0 && kernel_reads_page(fi) ? malloc(sizeof *r) : NULL;
 
     if (r)
-        *r = (struct page_read){
-            .refs = 2, .tid = tid, .serve = serve, .node = node, .size = size, .off = off, .fi = *fi};
+        *r = (struct page_read){.refs = 2,
+                                .tid = tid,
+                                .serve = serve,
+                                .node = node,
+                                .size = size,
+                                .off = off,
+                                .fi = *fi};
     if (r && start_look(fs_of(req), r)) {
         until_wait(req, is_decided, answer, r);
         return;

@@ -48,10 +48,11 @@ static bool concerns_escaped(const struct request *r, const char *text, size_t l
     return permit_concerns(r, TOKEN_HISTORY, text_unescape(path));
 }
 
-/* Each link ends with an escaped newline. */
-static void keep_links(const struct request *r, char *links)
+/* Each link ends with an escaped newline. Returns whether all are kept. */
+static bool keep_links(const struct request *r, char *links)
 {
     static const char newline[] = "%0A";
+    const size_t all = strlen(links);
     char *to = links;
 
     for (const char *at = links, *end; (end = strstr(at, newline)); at = end + strlen(newline)) {
@@ -61,10 +62,11 @@ static void keep_links(const struct request *r, char *links)
             to = (char *)memmove(to, at, len + strlen(newline)) + len + strlen(newline);
     }
     *to = 0;
+    return to == links + all;
 }
 
 /* The fields of .quorum/followers. */
-enum { ID, HOST, NAME = 4, STATE, PATH, WHY = 12, LINKS, PROCESS, REPORT_FIELDS = 16 };
+enum { ID, HOST, NAME = 4, STATE, PATH, DELAY = 10, WHY = 12, LINKS, PROCESS, REPORT_FIELDS = 16 };
 
 /* A field that the line lacks is empty. */
 static struct store_bytes field_of(const char *line, int index)
@@ -104,6 +106,7 @@ static int filter_report(const struct request *r, char *line, bool shows_why, st
     char hidden[] =
         "the reason is hidden, since the follower also copies files that this token may not read";
     char *field[REPORT_FIELDS], link[REPLICA_REPORT_MAX];
+    bool is_partial = !shows_why;
     int n = 0, err = 0;
 
     while (line && n < REPORT_FIELDS)
@@ -112,8 +115,8 @@ static int filter_report(const struct request *r, char *line, bool shows_why, st
         return buf_printf(out, "%s\t?\n", field[ID]);
     if (n <= PATH)
         return 0;
-    if (n > LINKS)
-        keep_links(r, field[LINKS]);
+    if (n > LINKS && !keep_links(r, field[LINKS]))
+        is_partial = true;
     if (!concerns_escaped(r, field[PATH], strlen(field[PATH]))) {
         const char *end = n > LINKS ? strstr(field[LINKS], "%0A") : NULL;
 
@@ -128,8 +131,10 @@ static int filter_report(const struct request *r, char *line, bool shows_why, st
     else if (n > WHY && !shows_why)
         *field[WHY] = 0;
     for (int i = 0; !err && i < n; i++)
-        err = buf_printf(out, "%s%c", field[i], i + 1 < n ? '\t' : '\n');
-    return err;
+        err = buf_printf(out, "%s%s", i ? "\t" : "", field[i]);
+    if (!err && is_partial && n > WHY && strcmp(field[DELAY], "0") != 0) /* behind PROCESS */
+        err = buf_printf(out, "%.*s\tpartial", n > PROCESS ? 0 : PROCESS + 1 - n, "\t\t");
+    return err ? err : buf_append(out, "\n", 1);
 }
 
 /* A check may quote any file of its follower. So a token gets the reason only if it may read all
