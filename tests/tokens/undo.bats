@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # `rollback --now` without REV delivers no change that it does not undo.
-# shellcheck disable=SC2016,SC2153,SC2154
+# shellcheck disable=SC2016,SC2030,SC2031,SC2153,SC2154
 load ../lib/harness
 load ../lib/cluster
 load ../lib/commands
