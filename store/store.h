@@ -25,6 +25,7 @@
 #include "store/copies.h"
 #include "store/damage.h"
 #include "store/fleet.h"
+#include "store/open.h"
 
 struct store;
 struct store_reader;
@@ -426,20 +427,6 @@ int store_initial_cluster_id(struct store_initial *initial, const char *token);
  * (QE_FORMAT, QE_CORRUPT, QE_INVAL, QE_NOENT, QE_ACCES). */
 int store_create(const char *dir, const struct store_initial *initial, struct buf *why);
 
-struct store_options {
-    const char *dir;
-    size_t cache_bytes;      /* page cache of the writer; 0: 16 MiB */
-    size_t reader_cache_bytes; /* of each reader; 0: 8 MiB */
-    size_t wal_limit_bytes;  /* hard limit; 0: 32 MiB */
-    bool flushes_commits;    /* readers see only what survives a power failure, even without the log */
-};
-/* Opens what CURRENT names. QE_NOCLUSTER: no CURRENT; QE_FORMAT: newer or foreign; QE_CORRUPT;
- * QE_IO; QE_DISKFULL; QE_NOMEM; with a sentence in `why` that names the file. */
-int store_open(const struct store_options *options, struct store **out, struct buf *why);
-/* Makes a blank database (store_is_blank) and opens it, in place of one that cannot be opened. CURRENT and the damaged files stay until a copy
- * is installed. */
-int store_open_blank(const struct store_options *options, const struct store_initial *initial, struct store **out, struct buf *why);
-void store_close(struct store *s);                 /* after all its readers are closed; NULL is fine */
 const char *store_errmsg(const struct store *s);   /* detail of the last failure of this store; borrowed until the next call */
 
 void store_position(const struct store *s, struct store_position *out);
