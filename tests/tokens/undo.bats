@@ -231,6 +231,8 @@ take_first_advice() {
         ROLLER=as_user is_refused "$M1/$T/green/other"
         once
     done
+    is_refused "$M1/$T/current/other"
+    grep -F "and then roll back \"$T/green/other\"" said
 }
 
 @test "the switch of a link to a new directory can be undone at once" {

@@ -408,9 +408,11 @@ static int refuse(const struct pending_query *q, const struct backlog *b, const 
         const struct choice *x = &b->oldest[i];
         const char *rest = x->last ? client_format(c, " up to %" PRId64, x->last) : "";
 
-        if (b->is_apart)
-            client_warn("to undo revision %s%s too, repeat your command after this one: %s",
-                        x->name, rest, endpoint_how_to_undo(c, b->touched.path, x->before));
+        if (b->is_apart) /* that may switch a link on the path that the user has typed */
+            client_warn("to undo revision %s%s too, run this, and then roll back \"%s\" by that "
+                        "very path: %s",
+                        x->name, rest, q->path,
+                        endpoint_how_to_undo(c, b->touched.path, x->before));
         else
             client_warn("to undo revision %s%s too: %s --now", x->name, rest,
                         endpoint_how_to_undo(c, b->except ? b->touched.path : q->path,
