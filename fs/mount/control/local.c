@@ -111,6 +111,12 @@ static void local_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off,
     splice_read_view(req, node, size, off, fi, reply_content);
 }
 
+static void local_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
+{
+    (void)node;
+    control__release(req, fi);
+}
+
 static void local_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
     struct buf content = {0};
@@ -284,6 +290,7 @@ const struct control_view control__local_view = {
     .readlink = local_readlink,
     .open = local_open,
     .read = local_read,
+    .release = local_release,
     .opendir = local_opendir,
     .readdir = local_readdir,
     .releasedir = opened_dir_release,

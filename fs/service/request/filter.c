@@ -132,7 +132,8 @@ static int filter_report(const struct request *r, char *line, bool shows_why, st
         *field[WHY] = 0;
     for (int i = 0; !err && i < n; i++)
         err = buf_printf(out, "%s%s", i ? "\t" : "", field[i]);
-    if (!err && is_partial && n > WHY && strcmp(field[DELAY], "0") != 0) /* behind PROCESS */
+    /* The mark is the field behind PROCESS, so the fields that the line lacks come first. */
+    if (!err && is_partial && n > WHY && strtoll(field[DELAY], NULL, 10) > 0)
         err = buf_printf(out, "%.*s\tpartial", n > PROCESS ? 0 : PROCESS + 1 - n, "\t\t");
     return err ? err : buf_append(out, "\n", 1);
 }

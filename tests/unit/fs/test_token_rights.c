@@ -238,6 +238,16 @@ static void control_files_show_only_what_concerns_the_token(void **state)
                     "1\th\t\t\tn\tok\tlogs/l\t\t\t\t\t\t\tlogs/l%0A\n");
 }
 
+static void a_delayed_follower_with_hidden_paths_is_marked_as_partial(void **state)
+{
+    assert_filtered(*state, filter_followers, "1\th\t\t\tn\tok\tlogs\t\t\t\t600\t\t\tdb/l%0A\n",
+                    "1\th\t\t\tn\tok\tlogs\t\t\t\t600\t\t\t\t\tpartial\n");
+    assert_filtered(*state, filter_followers, "1\th\t\t\tn\tok\tlogs\t\t\t\t0\t\t\tdb/l%0A\n",
+                    "1\th\t\t\tn\tok\tlogs\t\t\t\t0\t\t\t\n");
+    assert_filtered(*state, filter_followers, "1\th\t\t\tn\tok\tlogs\t\t\t\t600\t\t\t\n",
+                    "1\th\t\t\tn\tok\tlogs\t\t\t\t600\t\t\t\n");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -253,6 +263,7 @@ int main(void)
         TEST(a_request_without_a_path_needs_its_right_too),
         TEST(a_change_needs_a_base_that_the_token_may_see),
         TEST(control_files_show_only_what_concerns_the_token),
+        TEST(a_delayed_follower_with_hidden_paths_is_marked_as_partial),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
