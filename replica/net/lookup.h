@@ -1,7 +1,10 @@
 /* Looks up a host name in a thread of its own.
  *
  * libuv's uv_getaddrinfo runs only two lookups at a time, and its loop cannot end while one of them
- * runs. With a silent name server, both would make a restart outlast the member's session. */
+ * runs. With a silent name server, both would make a restart outlast the member's session.
+ *
+ * While there is no answer, further threads ask too, and the first result counts. Otherwise a query
+ * that is lost in a short cut would keep a member away for long enough to lose its locks. */
 #ifndef QFS_REPLICA_NET_LOOKUP_H
 #define QFS_REPLICA_NET_LOOKUP_H
 

@@ -1,8 +1,10 @@
-"""name_server.py READY: two name servers on loopback. It creates the file READY when they listen.
+"""name_server.py READY: name servers on loopback. It creates the file READY when they listen.
 
 127.0.0.53 never answers. 127.0.0.54 gives 10.77.0.1 for each name, until that file is removed.
+127.0.0.55 does the same, but ignores the first socket that asks it for a name.
 """
 
+import select
 import socket
 import struct
 import sys
@@ -23,13 +25,18 @@ def answer(query: bytes, is_known: bool) -> bytes:
 
 def main() -> None:
     ready = Path(sys.argv[1])
-    silent, server = (socket.socket(type=socket.SOCK_DGRAM) for _ in range(2))
+    silent, good, lossy = (socket.socket(type=socket.SOCK_DGRAM) for _ in range(3))
     silent.bind(("127.0.0.53", 53))
-    server.bind(("127.0.0.54", 53))
+    good.bind(("127.0.0.54", 53))
+    lossy.bind(("127.0.0.55", 53))
     ready.touch()
+    ignored: dict[bytes, tuple[str, int]] = {}
     while True:
-        query, client = server.recvfrom(512)
-        server.sendto(answer(query, ready.exists()), client)
+        for server in select.select([good, lossy], [], [])[0]:
+            query, client = server.recvfrom(512)
+            name = query[HEADER_BYTES : query.index(0, HEADER_BYTES)]
+            if server is good or ignored.setdefault(name, client) != client:
+                server.sendto(answer(query, ready.exists()), client)
 
 
 main()

@@ -81,6 +81,13 @@ teardown() {
     fails_with "$text" q init "$QFS_ROOT/dnone" --join-file "$QFS_ROOT/reader.token" --listen 10.77.0.1:7405
 }
 
+@test "a lost query is repeated before the resolver's own timeout" {
+    q invite "$QFS_ROOT/m1" --reader -o "$QFS_ROOT/lossy.token"
+    name_servers 127.0.0.55
+    at 1 env RES_OPTIONS='timeout:30 attempts:1' timeout 28 \
+        "$QUORUMFS" init "$QFS_ROOT/dlossy" --join-file "$QFS_ROOT/lossy.token" --listen 10.77.0.1:7406
+}
+
 @test "a daemon that stops waits for no lookup" {
     name_servers 127.0.0.53
     RES_OPTIONS='timeout:30 attempts:5' start r --timeout 1s
