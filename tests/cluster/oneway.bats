@@ -40,16 +40,29 @@ stale_metric() { sed -n 's/^quorumfs_reads_stale //p' "$M3/.quorum/metrics"; }
     same size "$(stat -c %s "$M1/$T")" 180000
 }
 
-# bats test_tags=slow
-@test "stale reads work on a member that hears the leader, but cannot reach it" {
+silence_third_with_stale_reads() {
     member_end 3
     QUORUMFS_OFFLINE_READS=stale QUORUMFS_TIMEOUT=1s QUORUMFS_READS=linearizable members_start 3
     "$QUORUMFS" config set session-ttl 4s --mount "$M1"
     write_on 1 "$T" old
     wait_until 60 grep -qx old "$M3/$T"
     on_third iptables -A OUTPUT -p tcp --dport 7400 -j REJECT --reject-with tcp-reset
+}
+
+# bats test_tags=slow
+@test "stale reads work on a member that hears the leader, but cannot reach it" {
+    silence_third_with_stale_reads
     holds "$M3/$T" 'old\n'
     same leader "$(said_by 3 leader)" 1
+    same metric "$(stale_metric)" 1
+    on_third iptables -F
+    becomes metric 0 stale_metric
+}
+
+# bats test_tags=slow
+@test "they begin there also if each program gives up before its wait is over" {
+    silence_third_with_stale_reads
+    wait_until 60 timeout -s KILL 2 grep -qx old "$M3/$T"
     same metric "$(stale_metric)" 1
     on_third iptables -F
     becomes metric 0 stale_metric

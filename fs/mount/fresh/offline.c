@@ -31,6 +31,8 @@ struct offline {
     int64_t tick_ns;              /* when they are looked at next */
     uint64_t n_probes;
     bool is_probing;
+    /* With stale reads: since when barriers fail although a leader is heard; or 0. */
+    int64_t failing_since_ns;
     bool is_stale;          /* as the log has last said */
     int64_t stale_until_ns; /* see offline_was_stale; 0: no answer was stale yet */
     char own_name[16];
@@ -215,6 +217,8 @@ enum offline_verdict offline_decide(struct fs *fs, struct offline_read *read)
     if (verdict == OFFLINE_WAIT) {
         read->probe = offline->n_probes + 1;
         DL_APPEND(offline->waiting, read);
+        if (fs->opt->offline_reads == OPTS_OFFLINE_STALE && !offline->failing_since_ns)
+            offline->failing_since_ns = read->since_ns;
         plan_tick(offline, read, outage.now_ns);
     }
     return verdict;
@@ -236,6 +240,8 @@ static void probe_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, ui
     if (!offline)
         return;
     offline->is_probing = false;
+    if (!err)
+        offline->failing_since_ns = 0;
     if (!err && fs->stage != FS_STOPPED)
         replica_set_barriers_overdue(fs->replica, false);
     if (err == QE_TIMEDOUT)
@@ -244,12 +250,34 @@ static void probe_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, ui
         end_wait(offline, offline->waiting, OFFLINE_ANSWER);
 }
 
+/* Stale reads have to begin even if each caller gives up before its own wait is over. */
+static void look_at_failures(struct fs *fs, const struct outage *outage)
+{
+    struct offline *offline = fs->offline;
+    const int64_t limit_ns = longest_wait_ns(fs->opt, OPTS_OFFLINE_STALE, outage);
+
+    if (replica_offline_ns(fs->replica) || fs->stage != FS_SERVING)
+        offline->failing_since_ns = 0;
+    if (offline->failing_since_ns && outage->now_ns - offline->failing_since_ns >= limit_ns)
+        replica_set_barriers_overdue(fs->replica, true);
+}
+
+static bool needs_probe(const struct fs *fs)
+{
+    const struct offline *offline = fs->offline;
+
+    if (offline->is_probing || replica_offline_ns(fs->replica))
+        return false;
+    return offline->waiting || offline->failing_since_ns || replica_barriers_overdue(fs->replica);
+}
+
 static void look_at_reads(struct fs *fs)
 {
     struct offline *offline = fs->offline;
     const struct outage outage = outage_now(fs);
     int looks = 0;
 
+    look_at_failures(fs, &outage);
     log_staleness(fs, outage.allows_stale);
     offline->tick_ns = outage.now_ns + IDLE_TICK_MS * MS;
     for (struct offline_read *read = offline->waiting, *next; read; read = next) {
@@ -263,8 +291,7 @@ static void look_at_reads(struct fs *fs)
         else
             end_wait(offline, read, verdict);
     }
-    if ((offline->waiting || replica_barriers_overdue(fs->replica)) && !offline->is_probing &&
-        !replica_offline_ns(fs->replica)) {
+    if (needs_probe(fs)) {
         offline->is_probing = true;
         offline->n_probes++;
         pending_barrier(fs, NULL, probe_settle, NULL);
@@ -276,7 +303,7 @@ int offline_tick(struct fs *fs)
     const struct offline *offline = fs->offline;
     int64_t now_ns;
 
-    if (!offline->waiting && !offline->is_stale)
+    if (!offline->waiting && !offline->is_stale && !offline->failing_since_ns)
         return -1;
     now_ns = clock_boottime_ns();
     if (now_ns >= offline->tick_ns)
