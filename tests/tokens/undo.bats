@@ -277,8 +277,20 @@ take_first_advice() {
     rollout_says 'nobody follows it'
     edit 'cp $BAD site; chmod 640 site'
     is_refused "$D"
+    grep 'is not running.* rollout --forget' said
     quorumfs rollout "$D" --forget
     quorumfs rollback "$D" --now -n
+}
+
+@test "a mistake that is made again after its rollback is not advised for delivery" {
+    follow_late "$D"
+    edit 'cp $BAD site'
+    quorumfs rollback "$D" --now --wait
+    edit 'cp $BAD site'
+    run quorumfs rollback "$D" --now
+    same status "$status" 1
+    grep 'if the present content is wrong' <<<"$output" >said
+    take_first_advice
 }
 
 @test "a follower that the rollback does not reach is no obstacle" {

@@ -242,8 +242,8 @@ struct survey {
     struct place *places; /* owned */
     size_t n, cap;
     bool has_unknown, has_hidden, has_moved, may_hide_removal;
-    struct backlog first; /* the one to undo first, */
-    const char *name;     /* and its follower */
+    struct backlog first;                   /* the one to undo first, */
+    const struct follower_report *follower; /* and whose it is; NULL: there is none */
 };
 
 static int by_name(const struct follower_report *x, const struct follower_report *y)
@@ -388,9 +388,9 @@ static void find_first_backlog(const struct pending_query *q, struct survey *s)
         last = p;
         if (find_backlog(q, p->path, p->runs, &b)) {
             s->has_unknown = true;
-        } else if (is_pending(&b) && (!s->name || comes_before(&b, &s->first))) {
+        } else if (is_pending(&b) && (!s->follower || comes_before(&b, &s->first))) {
             s->first = b;
-            s->name = p->report->name;
+            s->follower = p->report;
         }
         s->may_hide_removal = s->may_hide_removal || b.may_hide_removal;
     }
@@ -428,6 +428,18 @@ static int refuse(const struct pending_query *q, const struct backlog *b, const 
                        who_lacks);
 }
 
+static int refuse_for(const struct pending_query *q, const struct backlog *b,
+                      const struct follower_report *f)
+{
+    const char *who =
+        *f->name ? client_format(q->c, "the follower %s", f->name) : "a delayed follower";
+
+    if (f->life == FOLLOWER_DEPARTED)
+        client_warn("%s is not running: if it is gone for good, drop it with rollout --forget",
+                    who);
+    return refuse(q, b, client_format(q->c, "%s has not", who));
+}
+
 static int check_unknown(const struct pending_query *q)
 {
     struct backlog b = {0};
@@ -454,10 +466,8 @@ int pending_check(const struct pending_query *q)
     if (s.has_hidden)
         client_warn("a delayed follower also copies files that you may not see: if it still delays "
                     "a change of those, --now delivers that too");
-    if (s.name)
-        return refuse(q, &s.first,
-                      *s.name ? client_format(q->c, "the follower %s has not", s.name)
-                              : "a delayed follower has not");
+    if (s.follower)
+        return refuse_for(q, &s.first, s.follower);
     if (s.has_moved)
         client_warn("a link leads a delayed follower back to another path: if that has changed "
                     "meanwhile, --now delivers that too");
