@@ -31,10 +31,13 @@ IFS= read -r -d '' topic < <(realpath -zms -- "/$2")
 topic=${topic%/} quorum=$mnt/.quorum # Here each path of the tree begins with a slash.
 output=$state.message
 
+# What `quorumfs protect` leaves below the mount gives errors, as a dead daemon's mount does.
+is_placeholder() { [[ $(findmnt -nro FSTYPE -M "${mnt%/}") == fuse.quorumfs-down ]]; }
+
 wait_for_majority() {
     until cat "$quorum/revision" &>/dev/null; do
         if [ ! -e "$quorum/status" ]; then
-            [ -d "$mnt" ] || die 1 "the daemon of $mnt has died"
+            [ -d "$mnt" ] || is_placeholder || die 1 "the daemon of $mnt has died"
             die 0 "$mnt was unmounted"
         fi
         sleep 0.5

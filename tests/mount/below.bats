@@ -2,6 +2,7 @@
 # While a member is down or starting, a put or a lock on its mount point fails.
 load ../lib/harness
 load ../lib/alone
+load ../lib/recipes
 
 teardown() { end_members && chattr -i "$MNT"; }
 
@@ -92,4 +93,22 @@ c.inotify_add_watch(c.inotify_init(), sys.argv[1].encode(), 2) >= 0 or sys.exit(
     fails_with 'not connected' ls "$MNT"
     umount "$MNT"
     refuses_programs 'not permitted'
+}
+
+@test "above the placeholder, a subscriber still tells a stop from a crash" {
+    local examples=$BATS_TEST_DIRNAME/../../examples case signal daemon_status subscriber_status
+    quorumfs protect "$MNT"
+    for case in 'TERM 0 0' 'KILL 137 1'; do
+        read -r signal daemon_status subscriber_status <<<"$case"
+        daemon_start
+        QFS_EXAMPLES=$examples start "$signal" subscribe.sh "$MNT" / "$S/$signal.state" cat
+        wait_until 30 test -s "$S/$signal.state"
+        save "$MNT/$signal" message
+        prints "$signal" message
+        kill -"$signal" "$(daemon_pid)"
+        daemon_gone "$daemon_status"
+        exits "$signal" "$subscriber_status"
+    done
+    umount "$MNT"
+    umount "$MNT"
 }
