@@ -68,6 +68,15 @@ successor() {
     done
 }
 
+@test "--end-holders signals nothing that the trap of such a job starts" {
+    job 'for i in {1..150}; do sleep 2 & pids+=($!); sleep 0.001; done
+        for pid in "${pids[@]}"; do wait "$pid" || echo killed; done >said
+        echo clean >>said; exit' "$QUORUMFS" lock "$M2/.quorum/locks/$T" --grace 50s --
+    same "processes that it ends" "$("$QUORUMFS" stop --end-holders 60s "$M2")" ''
+    on 2 daemon_gone 0
+    becomes job clean cat said
+}
+
 @test "--end-holders lets a child without the descriptor finish, and spares others" {
     write_on 1 "$T.other" old
     actor_start A

@@ -58,6 +58,16 @@ static void set_remove_ended(struct process_set *set)
     set->n = n;
 }
 
+static void set_subtract(struct process_set *set, const struct process_set *other)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < set->n; i++)
+        if (!set_has(other, set->list[i].pid))
+            set->list[n++] = set->list[i];
+    set->n = n;
+}
+
 static void set_signal(const struct process_set *set, int number)
 {
     for (size_t i = 0; i < set->n; i++)
@@ -109,7 +119,7 @@ static void find_holders(struct ending *e)
     for (struct process_scan scan = {0}; processes_next(&scan);) {
         const struct process *p = &scan.process;
 
-        if (p->pid != 1 && !set_has(&e->spared, p->pid) && has_locked_file(e->search, p->pid))
+        if (p->pid != 1 && has_locked_file(e->search, p->pid))
             set_add(&e->holders, p);
     }
 }
@@ -182,9 +192,12 @@ bool stop_holders(const struct holder_search *search, int64_t grace_ns)
 
     if (!search->locks.n)
         return true;
+    /* The spared come second, since a job's trap may start its commands just now. */
+    find_holders(&e);
     find_spared(&e);
     add_descendants(&e, &e.spared);
-    find_holders(&e);
+    set_subtract(&e.holders, &e.spared);
+    set_remove_ended(&e.holders);
     for (size_t i = 0; i < e.holders.n; i++) {
         show_name("ending ", e.holders.list[i].name, "");
         printf(" (pid %d), which has a locked file open\n", (int)e.holders.list[i].pid);
