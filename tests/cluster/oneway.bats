@@ -62,7 +62,7 @@ silence_third_with_stale_reads() {
 # bats test_tags=slow
 @test "they begin there also if each program gives up before its wait is over" {
     silence_third_with_stale_reads
-    wait_until 60 timeout -s KILL 2 grep -qx old "$M3/$T"
+    wait_until 60 timeout -s KILL 0.6 grep -qx old "$M3/$T"
     same metric "$(stale_metric)" 1
     on_third iptables -F
     becomes metric 0 stale_metric

@@ -100,6 +100,14 @@ bool offline_is_overdue(const struct fs *fs)
     return fs->offline && fs->offline->is_probing && replica_barriers_overdue(fs->replica);
 }
 
+void offline_note_timeout(struct fs *fs, int64_t since_ns)
+{
+    struct offline *offline = fs->offline;
+
+    if (offline && fs->opt->offline_reads == OPTS_OFFLINE_STALE && !offline->failing_since_ns)
+        offline->failing_since_ns = since_ns;
+}
+
 /* ---- The verdict ---- */
 
 /* Our commands resolve their paths in the live tree, and only their name tells them from other
@@ -217,8 +225,6 @@ enum offline_verdict offline_decide(struct fs *fs, struct offline_read *read)
     if (verdict == OFFLINE_WAIT) {
         read->probe = offline->n_probes + 1;
         DL_APPEND(offline->waiting, read);
-        if (fs->opt->offline_reads == OPTS_OFFLINE_STALE && !offline->failing_since_ns)
-            offline->failing_since_ns = read->since_ns;
         plan_tick(offline, read, outage.now_ns);
     }
     return verdict;
