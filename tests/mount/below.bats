@@ -37,6 +37,12 @@ by_mount8() {
     refuses_programs 'not permitted'
 }
 
+@test "a start without a data directory leaves a mount point alone that has files" {
+    echo other >"$MNT/f"
+    QUORUMFS_UNIT=yes fails_with 'does not exist' quorumfs mount "$DIR" "$MNT" -o nocreate,protect
+    mkdir "$MNT/new"
+}
+
 @test "a mount point of /etc/fstab is protected by itself, and others are left as they are" {
     quorumfs init "$DIR"
     by_mount8 "$DIR /elsewhere fuse.quorumfs defaults 0 0" rw

@@ -135,6 +135,15 @@ def another_mount_point(machine: Machine) -> None:
     assert DEAD in machine.call("ls /srv/b").stderr
 
 
+def a_mistyped_name_hides_no_files(machine: Machine) -> None:
+    machine.run("mkdir /mnt/disk /mnt/plain && touch /mnt/plain/f")
+    machine.run("mount -t tmpfs tmpfs /mnt/disk")
+    for name in ("disk", "plain"):
+        assert not machine.ask(f"systemctl start quorumfs@{name}")
+        machine.run(f"systemctl stop quorumfs@{name} && touch /mnt/{name}/new")
+    machine.run("umount /mnt/disk")
+
+
 def removal_leaves_no_placeholder(machine: Machine) -> None:
     assert not machine.ask("systemctl start quorumfs@missing")
     machine.run("systemctl stop quorumfs@missing")
@@ -153,6 +162,7 @@ STEPS = (
     a_path_unit_hears_the_next_daemon,
     a_stop_ends_a_restart_that_waits_for_a_close,
     another_mount_point,
+    a_mistyped_name_hides_no_files,
     removal_leaves_no_placeholder,
 )
 

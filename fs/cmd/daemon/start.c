@@ -95,6 +95,12 @@ static int enter_namespace(const char *name, struct buf *why)
     return bad ? QE_IO : 0;
 }
 
+/* Such a start fails, and must not make other programs' files unusable. */
+static bool may_be_mistyped(const struct fs_options *o)
+{
+    return !o->create && access(o->dir, F_OK) != 0 && below_is_in_use(o->mountpoint);
+}
+
 /* Everything that can be refused while the caller's terminal is still ours. `made`: there was no
  * mount point, and now there is one. */
 static int prepare_mount(struct fs_options *o, bool *made, struct buf *why)
@@ -113,7 +119,7 @@ static int prepare_mount(struct fs_options *o, bool *made, struct buf *why)
         preflight_mountpoint(&o->mountpoint, o->dir, made, &o->dead_mount, why) ||
         preflight_apart(o->dir, o->mountpoint, why))
         return OPTS_EXIT_FAILED;
-    if (!*made && !o->dead_mount) { /* also if the start fails */
+    if (!*made && !o->dead_mount && !may_be_mistyped(o)) { /* also if the start fails */
         below_guard(o);
         unit_protect(o);
     }

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "fs/common/mounts.h"
+#include "fs/mount/host/proc.h"
 #include "store/base/err.h"
 #include "store/base/log.h"
 
@@ -73,20 +74,41 @@ static int make_immutable(int fd)
     return ioctl(fd, FS_IOC_SETFLAGS, &flags) && errno != EROFS ? errno : 0;
 }
 
+static const char *first_entry(DIR *d)
+{
+    for (const struct dirent *e; (e = readdir(d));)
+        if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 &&
+            strcmp(e->d_name, "lost+found") != 0)
+            return e->d_name;
+    return NULL;
+}
+
 static void warn_of_entries(const struct fs_options *o, DIR *d)
 {
-    struct dirent *e;
+    const char *name = first_entry(d);
 
-    while ((e = readdir(d)))
-        if (strcmp(e->d_name, ".") && strcmp(e->d_name, "..") && strcmp(e->d_name, "lost+found")) {
-            warn(o,
-                 "the mount point \"%s\" is not empty: it holds \"%s\", which is not in the tree "
-                 "and is hidden now. Programs may have written there while nothing was mounted: "
-                 "unmount, %sand move it away",
-                 o->mountpoint, e->d_name,
-                 is_wanted(o) ? "run chattr -i on the mount point, " : "");
-            return;
-        }
+    if (name)
+        warn(o,
+             "the mount point \"%s\" is not empty: it holds \"%s\", which is not in the tree "
+             "and is hidden now. Programs may have written there while nothing was mounted: "
+             "unmount, %sand move it away",
+             o->mountpoint, name, is_wanted(o) ? "run chattr -i on the mount point, " : "");
+}
+
+bool below_is_in_use(const char *mountpoint)
+{
+    char dev[32], type[64];
+    bool has_entry;
+    DIR *d;
+
+    if (proc_find_mount(mountpoint, dev, type))
+        return true;
+    d = opendir(mountpoint);
+    if (!d)
+        return false;
+    has_entry = first_entry(d) != NULL;
+    closedir(d);
+    return has_entry;
 }
 
 void below_guard(const struct fs_options *o)

@@ -10,6 +10,8 @@
  * that, or if mount(8) mounts it by a line of /etc/fstab. Warns if that fails, and of what lies
  * there. */
 void below_guard(const struct fs_options *o);
+/* Something is mounted there, or it has files. */
+bool below_is_in_use(const char *mountpoint);
 
 /* An immutable directory still reads as an empty tree. A *cover* hides it: that is a FUSE mount
  * which never had a daemon, so each call fails with ENOTCONN. The tree is mounted on top of it.
