@@ -435,7 +435,7 @@ static int refuse_for(const struct pending_query *q, const struct backlog *b,
         *f->name ? client_format(q->c, "the follower %s", f->name) : "a delayed follower";
 
     if (f->life == FOLLOWER_DEPARTED)
-        client_warn("%s is not running: if it is gone for good, drop it with rollout --forget",
+        client_warn("%s is not running: if it is gone for good, run rollout --forget on its path",
                     who);
     return refuse(q, b, client_format(q->c, "%s has not", who));
 }
