@@ -100,12 +100,13 @@ bool offline_is_overdue(const struct fs *fs)
     return fs->offline && fs->offline->is_probing && replica_barriers_overdue(fs->replica);
 }
 
-void offline_note_timeout(struct fs *fs, int64_t since_ns)
+/* The barrier counts with `timeout` only: if it is older, this machine was paused. */
+void offline_note_timeout(struct fs *fs)
 {
     struct offline *offline = fs->offline;
 
     if (offline && fs->opt->offline_reads == OPTS_OFFLINE_STALE && !offline->failing_since_ns)
-        offline->failing_since_ns = since_ns;
+        offline->failing_since_ns = MAX(clock_boottime_ns() - fs->opt->timeout_ms * MS, 1);
 }
 
 /* ---- The verdict ---- */

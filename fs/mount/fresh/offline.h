@@ -36,8 +36,8 @@ enum offline_verdict offline_decide(struct fs *fs, struct offline_read *read);
 /* Reads are stale although a leader is heard, and a barrier is under way that would end this. So a
  * read need not wait for one of its own. */
 bool offline_is_overdue(const struct fs *fs);
-/* A barrier that began at that time has timed out, whether or not its caller still waits. */
-void offline_note_timeout(struct fs *fs, int64_t since_ns);
+/* A barrier has timed out, whether or not its caller still waits. */
+void offline_note_timeout(struct fs *fs);
 /* Whether a call that is under way may have got a stale answer. */
 bool offline_was_stale(const struct fs *fs);
 
