@@ -286,11 +286,11 @@ take_first_advice() {
     follow_late "$D"
     edit 'cp $BAD site'
     quorumfs rollback "$D" --now --wait
+    good=$(<"$M1/.quorum/revision")
     edit 'cp $BAD site'
-    run quorumfs rollback "$D" --now
-    same status "$status" 1
-    grep 'if the present content is wrong' <<<"$output" >said
-    take_first_advice
+    ends_with 1 "if the present content is wrong, name revision $good " quorumfs rollback "$D" --now
+    quorumfs rollback "$D" "$good" --now --wait
+    is_spared
 }
 
 @test "a follower that the rollback does not reach is no obstacle" {

@@ -515,14 +515,12 @@ static int check_not_back_at(struct client *c, const char *path, int64_t earlier
     if (status || is_new)
         return status;
     /* A mistake that was published again after its rollback looks the same. */
-    client_warn("if the present content is wrong, undo the last change: %s --now",
-                endpoint_how_to_undo(c, path, before));
-    client_warn("if it is right, deliver it to the followers at once: %s --now",
-                endpoint_how_to_undo(c, path, earlier));
     return client_fail(c,
-                       "nothing was changed: the last change of \"%s\" was itself a rollback, or "
-                       "has brought back the content of revision %" PRId64 " in another way",
-                       c->words[0], earlier);
+                       "the last change of \"%s\" was itself a rollback, or has repeated an undone "
+                       "change: if the present content is wrong, name revision %" PRId64
+                       " to undo it; if it is right, name revision %" PRId64
+                       " to deliver it to the followers at once",
+                       c->words[0], before, earlier);
 }
 
 int last_change_check_no_undo(struct client *c, const char *path, int64_t before)
