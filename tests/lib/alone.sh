@@ -1,5 +1,5 @@
 #!/bin/bash
-# alone.sh COMMAND...: runs a test with mounts and a loopback network of its own.
+# alone.sh COMMAND...: runs a test with mounts, a loopback network and a /var/lib of its own.
 #
 # A container that starts beside the test then gets no copy of its mounts, which would keep its
 # daemons alive after umount. No other program can have one of its ports. Namespaces need the
@@ -13,4 +13,4 @@ fi
 export QFS_ALONE=1
 # shellcheck disable=SC2016 # the inner shell expands it
 exec unshare --mount --net --propagation private -- \
-    sh -c 'ip link set lo up && exec "$@"' sh "$(dirname "$0")/apart.sh" "$@"
+    sh -c 'ip link set lo up && "$0/apart.sh" "$0/own_var_lib.sh" && exec "$@"' "$(dirname "$0")" "$@"

@@ -1,0 +1,17 @@
+#!/bin/bash
+# Lets what a test creates directly in /var/lib end with its mount namespace. A follower of root has
+# its state there, and a test must neither leave such state behind, nor remove that of a real one.
+# The other directories stay, since the source tree or the build may be in one of them.
+set -eu
+shopt -s nullglob
+cd /var/lib
+mount -t tmpfs -o mode=755 tmpfs /var/lib # relative paths still lead to the covered directory
+for entry in *; do
+    if [[ $entry == quorumfs-follow ]]; then
+        continue
+    elif [[ -d $entry && ! -L $entry ]]; then
+        mount --no-canonicalize --mkdir --rbind "./$entry" "/var/lib/$entry"
+    else
+        cp -a "./$entry" /var/lib
+    fi
+done
