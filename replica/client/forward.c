@@ -67,15 +67,20 @@ void forward_up(struct replica *r, uint32_t member)
 }
 
 /* If nothing of ours was applied for a while, something may have been lost, and everything is
- * sent again. That does no harm: nothing is applied twice. */
+ * sent again. Nothing is applied twice, but a slow link would fill up with repetitions. So the time
+ * in which its queue gets shorter does not count. */
 void forward_tick(struct replica *r, int64_t now_ns)
 {
     struct submit *s = &r->submit;
+    const size_t unsent_before = s->unsent;
     bool silent;
 
     if (s->leader == 0 || s->leader == r->id.member_id)
         return;
+    s->unsent = r->up->unsent(r, s->leader);
     pthread_mutex_lock(&s->lock);
+    if (s->unsent < unsent_before)
+        s->progress_ns = now_ns;
     silent = s->proposed.head && now_ns - s->progress_ns > SILENCE_ELECTIONS * r->election_ns;
     pthread_mutex_unlock(&s->lock);
     s->broken = s->broken || silent;

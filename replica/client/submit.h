@@ -66,7 +66,7 @@ struct submit {
     int refuse;                  /* 0, or what new requests are answered */
     bool busy;                   /* no entry can be proposed now; the end of a write or a commit looks for what waits */
     bool shut;                   /* what waits does not fit into the window: an answer must wake the loop */
-    int64_t progress_ns;         /* when something of ours was applied, or began to be sent */
+    int64_t progress_ns;         /* when something of ours was applied, or was last seen being sent */
 
     /* Raft loop only: where commands go (forward.c). */
     uint32_t leader;             /* 0: nobody is known */
@@ -74,6 +74,7 @@ struct submit {
     uint64_t stream;             /* number of the stream to it; begins at `nonce` */
     uint64_t position;           /* commands sent in it */
     uint64_t requested_stream;   /* the one that follows the leader's last ForwardRestart */
+    size_t unsent;               /* bytes that waited for the link to the leader at the last tick */
     bool broken;                 /* a new stream is due */
     unsigned restarts;           /* a reader: so often the leader has asked for one lately, */
     int64_t paused_until_ns;     /* and so nothing is sent before this time */

@@ -25,6 +25,7 @@ struct upstream {
     /* As peer_send. */
     int (*send)(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, const void *payload,
                 size_t len);
+    size_t (*unsent)(struct replica *r, uint32_t to); /* as peer_unsent, of the first hop */
 
     void (*pump)(struct replica *r); /* passes on the commands that wait */
     /* The answer comes by barrier_answered. A question may be lost. */

@@ -263,6 +263,11 @@ size_t sockets_queued(void *data, struct relay_link *l)
     return link_queued(l->link);
 }
 
+size_t sockets_unsent(const struct relay_link *l)
+{
+    return wire_unsent(link_wire(l->link));
+}
+
 static struct versions own_versions(struct replica *r)
 {
     struct store_glance g;

@@ -303,6 +303,13 @@ void peer_state(const struct peers *p, uint32_t id, struct peer_state *out)
             out->heard = true;
 }
 
+size_t peer_unsent(const struct peers *p, uint32_t id)
+{
+    const struct peer *peer = peer__find(p, id);
+
+    return peer && peer->link ? wire_unsent(link_wire(peer->link)) : 0;
+}
+
 unsigned peer_port(const struct peers *p)
 {
     return p->listener ? listener_port(p->listener) : 0;

@@ -5,10 +5,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/sockios.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 
 #include "replica/net/address.h"
 #include "replica/net/lookup.h"
@@ -357,6 +359,17 @@ int wire_write(struct wire *c, struct wire_write *w, const uv_buf_t bufs[], unsi
 size_t wire_queued(const struct wire *c)
 {
     return c->is_up && c->open ? uv_stream_get_write_queue_size((const uv_stream_t *)&c->tcp) : 0;
+}
+
+size_t wire_unsent(const struct wire *c)
+{
+    uv_os_fd_t fd;
+    int in_socket;
+
+    if (!c->is_up || !c->open || uv_fileno((const uv_handle_t *)&c->tcp, &fd) != 0 ||
+        ioctl(fd, SIOCOUTQNSD, &in_socket) != 0)
+        in_socket = 0;
+    return wire_queued(c) + (size_t)in_socket;
 }
 
 bool wire_is_resolving(const struct wire *c)

@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 #include "replica/client/submit.h"
@@ -201,12 +202,39 @@ static bool has_queued(const struct inboxes *in, const struct inbox *box, int64_
     return box->timely_ns && in->now_ns - box->timely_ns <= allowed_ms * 1000000;
 }
 
+static bool is_arriving(const struct inbox *box, int64_t now_ns)
+{
+    return box->arrival_seen_ns && now_ns - box->arrival_seen_ns <= INBOX_STALL_MS * INT64_C(1000000);
+}
+
+void inbox_note_arriving(struct inboxes *in, uint32_t from, int64_t now_ns)
+{
+    struct inbox *box = inbox_find(in, from);
+
+    if (!box && in->term)
+        box = create(in, from, false);
+    if (!box)
+        return;
+    if (!is_arriving(box, now_ns))
+        box->arrival_began_ns = now_ns;
+    box->arrival_seen_ns = now_ns;
+}
+
+/* The time for the bytes of a frame. They were not cut off while they were seen to come, however slowly. */
+static int64_t transfer_ms(const struct inboxes *in, const struct inbox *box, size_t len)
+{
+    const int64_t seen_ns = is_arriving(box, in->now_ns) ? in->now_ns - box->arrival_began_ns : 0;
+
+    return MAX((int64_t)len / INBOX_BYTES_PER_MS, seen_ns / 1000000);
+}
+
 /* Notes how long the frame has taken. Returns whether it has to be refused for that. */
 static bool judge_transit(const struct inboxes *in, struct inbox *box, const Qfs__Forward *f, size_t len)
 {
-    const int64_t allowed_ms = INBOX_LATE_MS + (int64_t)len / INBOX_BYTES_PER_MS;
+    const int64_t allowed_ms = INBOX_LATE_MS + transfer_ms(in, box, len);
     int64_t transit_ms;
 
+    box->arrival_seen_ns = 0; /* that was this frame */
     if (f->sent_ms <= 0)
         return false;
     transit_ms = in->wall_ms - f->sent_ms;

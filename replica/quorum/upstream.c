@@ -28,6 +28,11 @@ static int send_on(struct replica *r, uint32_t to, const Qfs__PeerMessage *m, co
     return r->hooks->send(r, to, m, payload, len);
 }
 
+static size_t unsent(struct replica *r, uint32_t to)
+{
+    return r->network.peers ? peer_unsent(r->network.peers, to) : 0;
+}
+
 /* The sound member with the next id, so that each gets a try. 0: none is heard. */
 static uint32_t member_after(struct replica *r, uint32_t id)
 {
@@ -80,6 +85,7 @@ const struct upstream quorum_upstream = {
     .term = term,
     .reached = reached,
     .send = send_on,
+    .unsent = unsent,
     .pump = propose_pump,
     .ask_read = read_index_ask,
     .keep_alive = tenure_keep_alive,

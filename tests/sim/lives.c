@@ -132,6 +132,13 @@ void peer_state(const struct peers *p, uint32_t id, struct peer_state *out)
     *out = (struct peer_state){.up = net_is_up(m->i, id - 1), .can = STORE_LEVEL, .said = ""};
 }
 
+/* The simulated network takes each message at once. */
+size_t peer_unsent(const struct peers *p, uint32_t id)
+{
+    (void)p, (void)id;
+    return 0;
+}
+
 void lives_step(struct member *m)
 {
     step(m->lives);

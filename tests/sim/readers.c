@@ -58,8 +58,14 @@ static bool keep_alive(struct replica *r, Qfs__KeepAlive *ask)
     return !member_send(r, r->submit.leader, MESSAGE(KEEP_ALIVE, keep_alive, ask), NULL, 0);
 }
 
+static size_t unsent(struct replica *r, uint32_t to)
+{
+    (void)r, (void)to;
+    return 0;
+}
+
 const struct upstream readers_upstream = {
-    .leader = who_leads, .term = term, .pump = pump, .keep_alive = keep_alive};
+    .leader = who_leads, .term = term, .unsent = unsent, .pump = pump, .keep_alive = keep_alive};
 
 void readers_step(struct member *m)
 {

@@ -368,6 +368,45 @@ static void a_commit_that_has_queued_behind_others_is_taken(void **state)
     assert_int_equal(frame_after(2000, true, 1, FRAMES + 1), INBOX_RESTART);
 }
 
+static void arrives_for(int64_t ms)
+{
+    enum { TICK_MS = 100 };
+
+    for (; ms > 0; ms -= TICK_MS) {
+        inbox_note_arriving(&in, MEMBER, in.now_ns);
+        in.now_ns += TICK_MS * INT64_C(1000000);
+    }
+}
+
+static void a_commit_that_arrives_slowly_is_taken_unless_it_was_cut_off(void **state)
+{
+    const int64_t stall_ms = 1000, cut_ms = 2000;
+
+    (void)state;
+    in.now_ns = 1;
+    arrives_for(2000);
+    in.now_ns += stall_ms * 1000000;
+    arrives_for(2000);
+    assert_int_equal(frame_after(4000 + stall_ms, true, 1, 0), INBOX_TAKEN);
+    arrives_for(1000);
+    in.now_ns += cut_ms * 1000000;
+    arrives_for(3000);
+    assert_int_equal(frame_after(4000 + cut_ms, true, 1, 1), INBOX_RESTART);
+    in.now_ns += cut_ms * 1000000;
+    arrives_for(4000);
+    assert_int_equal(frame_after(4000 + cut_ms, true, 2, 0), INBOX_RESTART);
+}
+
+static void the_slow_arrival_of_one_commit_does_not_excuse_the_next(void **state)
+{
+    (void)state;
+    in.now_ns = 1;
+    arrives_for(4000);
+    assert_int_equal(frame_after(4000, true, 1, 0), INBOX_TAKEN);
+    in.now_ns += INT64_C(1000000000); /* a cut */
+    assert_int_equal(frame_after(1000, true, 1, 1), INBOX_RESTART);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -377,6 +416,8 @@ int main(int argc, char **argv)
         TEST(a_delayed_commit_is_asked_for_again_whatever_the_clocks_say),
         TEST(so_is_one_that_was_repeated_during_the_same_cut),
         TEST(a_commit_that_has_queued_behind_others_is_taken),
+        TEST(a_commit_that_arrives_slowly_is_taken_unless_it_was_cut_off),
+        TEST(the_slow_arrival_of_one_commit_does_not_excuse_the_next),
         TEST(a_frame_that_comes_too_early_ends_the_stream),
         TEST(a_new_stream_replaces_what_waits_of_the_old_one),
         TEST(a_new_stream_must_come_from_its_beginning),
