@@ -10,7 +10,6 @@
 #include "replica/member.h"
 #include "replica/net/peer.h"
 #include "store/base/err.h"
-#include "store/base/clock.h"
 #include "store/base/log.h"
 
 static struct replica *replica_of(struct raft_io *io)
@@ -320,10 +319,8 @@ static void note_arriving(void *data, uint32_t id, bool raft)
     struct replica *r = data;
 
     guard_member_sends(&r->guard, id, raft);
-    if (raft)
-        return;
-    install_arriving(r, id);
-    inbox_note_arriving(&r->inboxes, id, clock_boottime_ns());
+    if (!raft)
+        install_arriving(r, id);
 }
 
 void network_tick(struct replica *r)

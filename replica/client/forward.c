@@ -24,6 +24,7 @@
 #include "store/base/log.h"
 
 enum { SILENCE_ELECTIONS = 2 }; /* so many election timeouts without progress: something was lost */
+enum { LARGE_BYTES = 8 << 10 }; /* less than that takes no noticeable time even at 200 kbit/s */
 enum { PAUSE_DOUBLINGS = 5 };
 static const int64_t PAUSE_NS = 50000000;
 
@@ -68,7 +69,7 @@ void forward_up(struct replica *r, uint32_t member)
 
 /* If nothing of ours was applied for a while, something may have been lost, and everything is
  * sent again. Nothing is applied twice, but a slow link would fill up with repetitions. So the time
- * in which its queue gets shorter does not count. */
+ * in which a long queue gets shorter does not count. A short one may be just pings. */
 void forward_tick(struct replica *r, int64_t now_ns)
 {
     struct submit *s = &r->submit;
@@ -79,7 +80,7 @@ void forward_tick(struct replica *r, int64_t now_ns)
         return;
     s->unsent = r->up->unsent(r, s->leader);
     pthread_mutex_lock(&s->lock);
-    if (s->unsent < unsent_before)
+    if (s->unsent < unsent_before && unsent_before >= LARGE_BYTES)
         s->progress_ns = now_ns;
     silent = s->proposed.head && now_ns - s->progress_ns > SILENCE_ELECTIONS * r->election_ns;
     pthread_mutex_unlock(&s->lock);
@@ -163,6 +164,16 @@ static int take_frame(struct replica *r, struct frame_in_making *f)
     return err;
 }
 
+/* If the notice is lost, the frame is only judged more strictly. */
+static void announce_frame(struct replica *r, const Qfs__Forward *forward)
+{
+    Qfs__ForwardNotice notice = QFS__FORWARD_NOTICE__INIT;
+
+    notice.term = forward->term;
+    notice.sent_ms = forward->sent_ms;
+    member_send(r, r->submit.leader, MESSAGE(FORWARD_NOTICE, forward_notice, &notice), NULL, 0);
+}
+
 static bool send_frame(struct replica *r, struct frame_in_making *f)
 {
     struct submit *s = &r->submit;
@@ -181,6 +192,8 @@ static bool send_frame(struct replica *r, struct frame_in_making *f)
     m.kind_case = QFS__PEER_MESSAGE__KIND_FORWARD;
     m.forward = &forward;
     s->position += f->n;
+    if (f->payload.len >= LARGE_BYTES)
+        announce_frame(r, &forward);
     return member_send(r, s->leader, &m, f->payload.data, f->payload.len) == 0;
 }
 

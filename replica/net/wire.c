@@ -367,7 +367,7 @@ size_t wire_unsent(const struct wire *c)
     int in_socket;
 
     if (!c->is_up || !c->open || uv_fileno((const uv_handle_t *)&c->tcp, &fd) != 0 ||
-        ioctl(fd, SIOCOUTQNSD, &in_socket) != 0)
+        ioctl(fd, SIOCOUTQ, &in_socket) != 0)
         in_socket = 0;
     return wire_queued(c) + (size_t)in_socket;
 }

@@ -42,7 +42,7 @@ struct wire_write { /* the caller's, at a fixed address until `cb` */
  * call returns. On an error (QE_NOMEM, QE_IO) there is none. */
 int wire_write(struct wire *c, struct wire_write *w, const uv_buf_t bufs[], unsigned n);
 size_t wire_queued(const struct wire *c); /* bytes given to wire_write and not taken by the network */
-size_t wire_unsent(const struct wire *c); /* those, and the ones that still wait in the socket */
+size_t wire_unsent(const struct wire *c); /* those, and the ones in the socket that are not acknowledged */
 
 /* No hook runs any more. The callbacks of writes do, and then `closed` (may be NULL); the wire
  * is gone after it. */

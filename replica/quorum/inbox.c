@@ -6,7 +6,6 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 #include <utlist.h>
 
 #include "replica/client/submit.h"
@@ -202,39 +201,32 @@ static bool has_queued(const struct inboxes *in, const struct inbox *box, int64_
     return box->timely_ns && in->now_ns - box->timely_ns <= allowed_ms * 1000000;
 }
 
-static bool is_arriving(const struct inbox *box, int64_t now_ns)
+static bool is_timely(const struct inboxes *in, const struct inbox *box, int64_t transit_ms, int64_t allowed_ms)
 {
-    return box->arrival_seen_ns && now_ns - box->arrival_seen_ns <= INBOX_STALL_MS * INT64_C(1000000);
+    return transit_ms <= box->transit_ms + allowed_ms || has_queued(in, box, allowed_ms);
 }
 
-void inbox_note_arriving(struct inboxes *in, uint32_t from, int64_t now_ns)
+void inbox_take_notice(struct inboxes *in, uint32_t from, bool reader, const Qfs__ForwardNotice *notice)
 {
-    struct inbox *box = inbox_find(in, from);
+    struct inbox *box;
 
-    if (!box && in->term)
-        box = create(in, from, false);
-    if (!box)
+    if (notice->term != in->term || notice->sent_ms <= 0)
         return;
-    if (!is_arriving(box, now_ns))
-        box->arrival_began_ns = now_ns;
-    box->arrival_seen_ns = now_ns;
-}
-
-/* The time for the bytes of a frame. They were not cut off while they were seen to come, however slowly. */
-static int64_t transfer_ms(const struct inboxes *in, const struct inbox *box, size_t len)
-{
-    const int64_t seen_ns = is_arriving(box, in->now_ns) ? in->now_ns - box->arrival_began_ns : 0;
-
-    return MAX((int64_t)len / INBOX_BYTES_PER_MS, seen_ns / 1000000);
+    box = inbox_find(in, from);
+    if (!box)
+        box = create(in, from, reader);
+    if (box)
+        box->is_announced = is_timely(in, box, in->wall_ms - notice->sent_ms, INBOX_LATE_MS);
 }
 
 /* Notes how long the frame has taken. Returns whether it has to be refused for that. */
 static bool judge_transit(const struct inboxes *in, struct inbox *box, const Qfs__Forward *f, size_t len)
 {
-    const int64_t allowed_ms = INBOX_LATE_MS + transfer_ms(in, box, len);
+    const int64_t bytes_per_ms = box->is_announced ? INBOX_ANNOUNCED_BYTES_PER_MS : INBOX_BYTES_PER_MS;
+    const int64_t allowed_ms = INBOX_LATE_MS + (int64_t)len / bytes_per_ms;
     int64_t transit_ms;
 
-    box->arrival_seen_ns = 0; /* that was this frame */
+    box->is_announced = false;
     if (f->sent_ms <= 0)
         return false;
     transit_ms = in->wall_ms - f->sent_ms;
@@ -244,7 +236,7 @@ static bool judge_transit(const struct inboxes *in, struct inbox *box, const Qfs
     }
     if (transit_ms < box->transit_ms)
         box->transit_ms = transit_ms;
-    if (transit_ms <= box->transit_ms + allowed_ms || has_queued(in, box, allowed_ms)) {
+    if (is_timely(in, box, transit_ms, allowed_ms)) {
         box->timely_ns = in->now_ns;
         return false;
     }

@@ -28,8 +28,8 @@ enum {
     INBOX_RESERVED_BYTES = 32 << 20, /* the last so many of those are for small inboxes, */
     INBOX_SMALL_BYTES = 16 << 10,    /* which hold at most this */
     INBOX_LATE_MS = 500,             /* a frame is late if it takes so much longer than the quickest, */
-    INBOX_BYTES_PER_MS = 100,        /* beyond the time for its bytes on a slow uplink */
-    INBOX_STALL_MS = 1500,           /* a lost packet stalls a frame on such a link for so long */
+    INBOX_BYTES_PER_MS = 100,        /* beyond the time for its bytes on a slow uplink, */
+    INBOX_ANNOUNCED_BYTES_PER_MS = 8, /* or on a very slow one, if its notice was in time */
 };
 
 struct inbox_command {
@@ -50,7 +50,7 @@ struct inbox {
     bool lost;           /* something of the stream is missing: nothing more is taken from it */
     int64_t transit_ms;  /* of the quickest frame, including the difference of the two clocks */
     int64_t timely_ns;   /* when the last frame came that was not late; or 0 */
-    int64_t arrival_began_ns, arrival_seen_ns; /* since when the next frame arrives, and when more of it last came (or 0) */
+    bool is_announced;   /* the notice of the next frame was in time */
     bool was_late;       /* a frame was refused for that. A clock may have moved, so the requested stream measures again */
     struct inbox_command *head, *tail; /* owned; in order. `tail` counts only with a `head` */
     size_t bytes, n;     /* bytes: with the struct of each command */
@@ -88,8 +88,8 @@ enum inbox_verdict {
 /* The first frame of a sender makes its inbox. `reader`: the sender is no member. */
 enum inbox_verdict inbox_take(struct inboxes *in, uint32_t from, bool reader, const Qfs__Forward *f, const uint8_t *payload, size_t len);
 
-/* More of an unfinished message of that member has come. */
-void inbox_note_arriving(struct inboxes *in, uint32_t from, int64_t now_ns);
+/* A notice makes the inbox too, and needs `now_ns` and `wall_ms` as well. */
+void inbox_take_notice(struct inboxes *in, uint32_t from, bool reader, const Qfs__ForwardNotice *notice);
 
 struct inbox *inbox_find(struct inboxes *in, uint32_t from); /* NULL: none. Valid until inbox_take or inbox_reset */
 /* The oldest command, which the caller frees; NULL: none. The inbox goes to the end of its ring. */

@@ -41,11 +41,16 @@ static void tell_newest(struct replica *r, uint32_t to, const Qfs__Forward *f)
     member_send(r, to, MESSAGE(FORWARD_RESTART, forward_restart, &restart), NULL, 0);
 }
 
+static void set_clocks(struct inboxes *in)
+{
+    in->now_ns = clock_boottime_ns();
+    in->wall_ms = clock_realtime_ns() / 1000000;
+}
+
 static void on_forward(struct replica *r, uint32_t from, const Qfs__Forward *f,
                        const uint8_t *payload, size_t len)
 {
-    r->inboxes.now_ns = clock_boottime_ns();
-    r->inboxes.wall_ms = clock_realtime_ns() / 1000000;
+    set_clocks(&r->inboxes);
     switch (inbox_take(&r->inboxes, from, !is_member(r, from), f, payload, len)) {
     case INBOX_TAKEN:
         propose_pump(r);
@@ -69,10 +74,17 @@ static void on_forward(struct replica *r, uint32_t from, const Qfs__Forward *f,
 bool intake_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m,
                     const uint8_t *payload, size_t len)
 {
-    if (m->kind_case != QFS__PEER_MESSAGE__KIND_FORWARD)
+    switch (m->kind_case) {
+    case QFS__PEER_MESSAGE__KIND_FORWARD:
+        on_forward(r, from, m->forward, payload, len);
+        return true;
+    case QFS__PEER_MESSAGE__KIND_FORWARD_NOTICE:
+        set_clocks(&r->inboxes);
+        inbox_take_notice(&r->inboxes, from, !is_member(r, from), m->forward_notice);
+        return true;
+    default:
         return false;
-    on_forward(r, from, m->forward, payload, len);
-    return true;
+    }
 }
 
 /* What we had to say to it, a refusal perhaps, may be lost. */

@@ -18,7 +18,7 @@ teardown() {
 }
 
 on_third() { on 3 in_its_network "$@"; }
-slow_uplink() { on_third tc qdisc add dev eth0 root tbf rate "$1" burst 32k latency "${2:-100ms}"; }
+slow_uplink() { on_third tc qdisc add dev eth0 root tbf rate "$1" burst 32k latency 100ms; }
 bytes_sent() { on_third tc -s qdisc show dev eth0 | awk '$1 == "Sent" {print $2}'; }
 put_bytes() { within 60 dd if=/dev/urandom of="$M3/$1" bs="$2" count=1 iflag=fullblock status=none; }
 stale_metric() { sed -n 's/^quorumfs_reads_stale //p' "$M3/.quorum/metrics"; }
@@ -35,7 +35,7 @@ stale_metric() { sed -n 's/^quorumfs_reads_stale //p' "$M3/.quorum/metrics"; }
     member_end 3
     QUORUMFS_CLOSE_TIMEOUT=2m members_start 3
     wait_all_serve
-    slow_uplink 600kbit 5s # with lost packets, a stall could be as long as a cut
+    slow_uplink 600kbit
     put_bytes "$T" 300000
     wait_until 60 cat "$M3/.quorum/revision"
     (($(bytes_sent) < 450000)) || fail "$(bytes_sent) bytes were sent"

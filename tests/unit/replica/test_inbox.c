@@ -368,43 +368,42 @@ static void a_commit_that_has_queued_behind_others_is_taken(void **state)
     assert_int_equal(frame_after(2000, true, 1, FRAMES + 1), INBOX_RESTART);
 }
 
-static void arrives_for(int64_t ms)
+/* A commit of 100 KB. Its notice has taken `notice_ms`; -1: there was none. */
+static enum inbox_verdict large_frame_after(int64_t notice_ms, int64_t transit_ms, uint32_t from, uint64_t stream)
 {
-    enum { TICK_MS = 100 };
+    Qfs__ForwardNotice notice = QFS__FORWARD_NOTICE__INIT;
+    Qfs__Forward f = QFS__FORWARD__INIT;
+    struct buf payload = {0};
+    uint32_t len = (uint32_t)encode(&payload, from, stream, STORE_OP_COMMIT, 100000);
+    enum inbox_verdict verdict;
 
-    for (; ms > 0; ms -= TICK_MS) {
-        inbox_note_arriving(&in, MEMBER, in.now_ns);
-        in.now_ns += TICK_MS * INT64_C(1000000);
+    in.now_ns += INT64_C(60000000000); /* it has not queued behind the last one */
+    notice.term = f.term = TERM;
+    notice.sent_ms = f.sent_ms = 1000000;
+    in.wall_ms = notice.sent_ms + notice_ms;
+    if (notice_ms >= 0)
+        inbox_take_notice(&in, from, from >= READER, &notice);
+    f.stream = stream;
+    f.n_len = 1;
+    f.len = &len;
+    f.refuse_if_late = true;
+    in.wall_ms = f.sent_ms + transit_ms;
+    verdict = inbox_take(&in, from, from >= READER, &f, payload.data, payload.len);
+    buf_fini(&payload);
+    return verdict;
+}
+
+static void a_large_commit_may_be_slow_only_if_its_notice_was_in_time(void **state)
+{
+    static const uint32_t senders[] = {MEMBER, READER};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof senders / sizeof *senders; i++) {
+        assert_int_equal(large_frame_after(10, 5000, senders[i], 1), INBOX_TAKEN);
+        assert_int_equal(large_frame_after(-1, 5000, senders[i], 2), INBOX_RESTART);
+        assert_int_equal(large_frame_after(2000, 2100, senders[i], 3), INBOX_RESTART);
+        assert_int_equal(large_frame_after(10, 20000, senders[i], 4), INBOX_RESTART);
     }
-}
-
-static void a_commit_that_arrives_slowly_is_taken_unless_it_was_cut_off(void **state)
-{
-    const int64_t stall_ms = 1000, cut_ms = 2000;
-
-    (void)state;
-    in.now_ns = 1;
-    arrives_for(2000);
-    in.now_ns += stall_ms * 1000000;
-    arrives_for(2000);
-    assert_int_equal(frame_after(4000 + stall_ms, true, 1, 0), INBOX_TAKEN);
-    arrives_for(1000);
-    in.now_ns += cut_ms * 1000000;
-    arrives_for(3000);
-    assert_int_equal(frame_after(4000 + cut_ms, true, 1, 1), INBOX_RESTART);
-    in.now_ns += cut_ms * 1000000;
-    arrives_for(4000);
-    assert_int_equal(frame_after(4000 + cut_ms, true, 2, 0), INBOX_RESTART);
-}
-
-static void the_slow_arrival_of_one_commit_does_not_excuse_the_next(void **state)
-{
-    (void)state;
-    in.now_ns = 1;
-    arrives_for(4000);
-    assert_int_equal(frame_after(4000, true, 1, 0), INBOX_TAKEN);
-    in.now_ns += INT64_C(1000000000); /* a cut */
-    assert_int_equal(frame_after(1000, true, 1, 1), INBOX_RESTART);
 }
 
 int main(int argc, char **argv)
@@ -416,8 +415,7 @@ int main(int argc, char **argv)
         TEST(a_delayed_commit_is_asked_for_again_whatever_the_clocks_say),
         TEST(so_is_one_that_was_repeated_during_the_same_cut),
         TEST(a_commit_that_has_queued_behind_others_is_taken),
-        TEST(a_commit_that_arrives_slowly_is_taken_unless_it_was_cut_off),
-        TEST(the_slow_arrival_of_one_commit_does_not_excuse_the_next),
+        TEST(a_large_commit_may_be_slow_only_if_its_notice_was_in_time),
         TEST(a_frame_that_comes_too_early_ends_the_stream),
         TEST(a_new_stream_replaces_what_waits_of_the_old_one),
         TEST(a_new_stream_must_come_from_its_beginning),
