@@ -14,6 +14,17 @@ teardown() { leave_token_test; }
 
 follower() { start_stranger follow "$T/nginx" "$@" --line line; }
 publish() { echo "$1" >src/conf && quorumfs publish src "$M1/$T/nginx" --wait --undo; }
+
+@test "nobody waits for a run with --once that has come just after a removal" {
+    follower a && rollout_says '1 runs it'
+    echo 1 >"$M1/$T/nginx/gone"
+    quorumfs follow "$M1/$T/nginx" cron --once --state state
+    rm "$M1/$T/nginx/gone"
+    quorumfs follow "$M1/$T/nginx" cron --once --state state
+    rollout_says '1 runs it'
+    same 'reports of that run' "$(grep -c /cron "$M1/.quorum/followers")" 0
+    publish 2
+}
 total_is() { [ "$(awk -v name="quorumfs_$1" '$1 == name { n += $2 } END { print n }' "$QFS_ROOT"/m[0-9]/.quorum/metrics)" = "$2" ]; }
 
 @test "a lost follower is shown over a restart of its member, until it is forgotten" {

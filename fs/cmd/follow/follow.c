@@ -173,7 +173,8 @@ static int await_quiet(struct follower *f)
 
         if (now_ns >= quiet_ns || (now_ns >= until_ns && (!f->is_removal || news.has_others)))
             break;
-        if (now_ns - f->reported_ns > ROUND_NS)
+        /* Nobody is to wait for a follower that ends with this revision. */
+        if (!f->c->option[CLIENT_ONCE] && now_ns - f->reported_ns > ROUND_NS)
             report(f, false);
         status = await(f, quiet_ns, &news);
         client_release(f->c, mark);
