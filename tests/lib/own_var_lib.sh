@@ -11,7 +11,7 @@ for entry in *; do
         continue
     elif [[ -d $entry && ! -L $entry ]]; then
         mount --no-canonicalize --mkdir --rbind "./$entry" "/var/lib/$entry"
-    else
-        cp -a "./$entry" /var/lib
+    elif [[ -L $entry || -f $entry && -r $entry ]]; then # not a dead mount, for one
+        cp -P "./$entry" /var/lib
     fi
 done
