@@ -67,6 +67,28 @@ take_first_advice() {
     is_refused "$D"
 }
 
+@test "after a rollback of several changes with --now, the next one is refused" {
+    local steps
+    mkdir many && touch many/f{1..40}
+    follow_late "$D"
+    for steps in 'cp $BAD site; cp $BAD other' 'rm site other' "cp $S/many/* .; cp \$BAD site"; do
+        edit "$steps"
+        quorumfs rollback "$D" "$good" --now --wait
+        ends_with 1 'was itself a rollback' quorumfs rollback "$D" --now
+        ends_with 1 'was itself a rollback' quorumfs rollback "$T/conf" --now --token-file token
+        diff -r good "$D"
+        is_spared
+    done
+}
+
+@test "a mistake that was published with --now can be undone at once" {
+    follow_late "$D"
+    cp -r good next && echo typo >next/site
+    quorumfs publish next "$D" --now --wait
+    quorumfs rollback "$D" --now --wait
+    is_spared
+}
+
 @test "no command that it prints goes back to the middle of an editor's save" {
     follow_late "$D"
     edit 'vim -u NONE -i NONE -nNes -c "set backupskip=" -c "normal Ax" -c wq site; cp $BAD other' </dev/null

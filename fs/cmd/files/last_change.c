@@ -523,8 +523,57 @@ static int check_not_back_at(struct client *c, const char *path, int64_t earlier
                        c->words[0], before, earlier);
 }
 
+/* Whether `sample` has made its path what it was before `e`. That is quicker to tell than whether
+ * all paths are the same. */
+static int has_put_back(struct history *h, const struct event *sample, const struct event *e,
+                        bool *out)
+{
+    struct patch p = patch_of(h->c, h->path);
+    bool differs = true;
+    int status;
+
+    patch_touch(&p, sample);
+    status = last_change_differs(&p, events_revision_before(e), sample->rev, false, &differs);
+    *out = !differs;
+    return status;
+}
+
+/* A rollback with REV may have undone many changes. If it had --now, no follower delays them any
+ * more, so only the log can tell. Users name a recent revision, or one before a whole command. */
+static int check_no_hurried_undo(struct history *h, int64_t before)
+{
+    enum { RECENT = 16, TRIES_MAX = 32 };
+    int status = read_back(h, SIZE_MAX, before);
+    const size_t n_newer = h->events.n;
+    size_t at = n_newer, end;
+
+    if (status || n_newer == 0 ||
+        !store_is_hurried(h->events.list[n_newer - 1].author.name[STORE_AUTHOR_MESSAGE]))
+        return status;
+    for (int i = 0, tries = 0; !status && i < CHANGES_MAX && tries < TRIES_MAX; i++, at = end) {
+        const struct event *e;
+        bool is_same = false;
+
+        status = read_back(h, at, h->oldest);
+        if (status || at == h->events.n)
+            break;
+        end = events_end_of_revision(&h->events, at);
+        status = read_back(h, end, h->oldest);
+        e = &h->events.list[at];
+        if (status || events_revision_before(e) < MAX(h->oldest, 1) ||
+            (i >= RECENT && end < h->events.n && save_has_same_writer(&h->events.list[end], e)))
+            continue;
+        tries++;
+        status = has_put_back(h, &h->events.list[n_newer - 1], e, &is_same);
+        if (!status && is_same)
+            status = check_not_back_at(h->c, h->path, events_revision_before(e), before);
+    }
+    return status;
+}
+
 int last_change_check_no_undo(struct client *c, const char *path, int64_t before)
 {
+    struct history h = {.c = c, .path = path};
     struct last_change earlier = {0};
     int status = find_until(c, path, before, &earlier, NULL);
 
@@ -532,5 +581,12 @@ int last_change_check_no_undo(struct client *c, const char *path, int64_t before
         status = check_not_back_at(c, path, earlier.before, before);
     if (!status && earlier.emptied)
         status = check_not_back_at(c, path, earlier.before_emptied, before);
+    if (!status)
+        status = revision_head(c, &h.cursor.unread);
+    if (!status)
+        status = endpoint_status(c, "compacted", &h.oldest);
+    if (!status)
+        status = check_no_hurried_undo(&h, before);
+    events_free(&h.events);
     return status;
 }
