@@ -79,6 +79,25 @@ take_first_advice() {
         diff -r good "$D"
         is_spared
     done
+    edit 'rm site; rm other'
+    quorumfs rollback "$D" "$good"
+    quorumfs rollback "$D" "$good" --now --wait
+    ends_with 1 'was itself a rollback' quorumfs rollback "$D" --now
+}
+
+@test "an old revision that the user may not read does not stop a rollback" {
+    local version
+    chmod 700 "$D"
+    echo 0 >"$D/site"
+    chown -R 1234 "$D"
+    chmod 755 "$D"
+    cp -r good next
+    for version in 1 2 3 typo; do
+        echo "$version" >next/site
+        as_user publish next "$D" --now
+    done
+    as_user rollback "$D" --now
+    same content "$(<"$D/site")" 3
 }
 
 @test "a mistake that was published with --now can be undone at once" {

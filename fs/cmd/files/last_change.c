@@ -500,7 +500,7 @@ int last_change_find(struct client *c, const char *path, struct last_change *out
     return status ? status : find_until(c, path, head, out, earlier);
 }
 
-static int check_not_back_at(struct client *c, const char *path, int64_t earlier, int64_t before)
+static int is_back_at(struct client *c, const char *path, int64_t earlier, bool *out)
 {
     struct patch p = patch_of(c, path);
     int64_t head = 0;
@@ -512,9 +512,13 @@ static int check_not_back_at(struct client *c, const char *path, int64_t earlier
     if (!status)
         status = last_change_differs(&p, earlier, head, false, &is_new);
     patch_clear(&p);
-    if (status || is_new)
-        return status;
-    /* A mistake that was published again after its rollback looks the same. */
+    *out = !status && !is_new;
+    return status;
+}
+
+/* A mistake that was published again after its rollback looks the same. */
+static int refuse_undo(struct client *c, int64_t earlier, int64_t before)
+{
     return client_fail(c,
                        "the last change of \"%s\" was itself a rollback, or has repeated an undone "
                        "change: if the present content is wrong, name revision %" PRId64
@@ -523,22 +527,40 @@ static int check_not_back_at(struct client *c, const char *path, int64_t earlier
                        c->words[0], before, earlier);
 }
 
-/* Whether `sample` has made its path what it was before `e`. That is quicker to tell than whether
- * all paths are the same. */
-static int has_put_back(struct history *h, const struct event *sample, const struct event *e,
-                        bool *out)
+static int check_not_back_at(struct client *c, const char *path, int64_t earlier, int64_t before)
+{
+    bool is_back = false;
+    const int status = is_back_at(c, path, earlier, &is_back);
+
+    return is_back ? refuse_undo(c, earlier, before) : status;
+}
+
+/* The path of `sample`, an event of the last change, is compared first, since that is quick. A
+ * revision that the user cannot read must not stand in the way of a rollback. */
+static bool has_gone_back_to(struct history *h, const struct event *sample, int64_t earlier)
 {
     struct patch p = patch_of(h->c, h->path);
-    bool differs = true;
+    bool differs = true, is_back = false;
     int status;
 
     patch_touch(&p, sample);
-    status = last_change_differs(&p, events_revision_before(e), sample->rev, false, &differs);
-    *out = !differs;
-    return status;
+    status = last_change_differs(&p, earlier, sample->rev, false, &differs);
+    if (!status && !differs)
+        status = is_back_at(h->c, h->path, earlier, &is_back);
+    if (status)
+        buf_clear(h->c->why);
+    return is_back;
 }
 
-/* A rollback with REV may have undone many changes. If it had --now, no follower delays them any
+static bool has_hurried(const struct events *events)
+{
+    for (size_t i = 0; i < events->n; i++)
+        if (store_is_hurried(events->list[i].author.name[STORE_AUTHOR_MESSAGE]))
+            return true;
+    return false;
+}
+
+/* A rollback with REV may have undone many changes. After a --now, no follower delays them any
  * more, so only the log can tell. Users name a recent revision, or one before a whole command. */
 static int check_no_hurried_undo(struct history *h, int64_t before)
 {
@@ -547,28 +569,28 @@ static int check_no_hurried_undo(struct history *h, int64_t before)
     const size_t n_newer = h->events.n;
     size_t at = n_newer, end;
 
-    if (status || n_newer == 0 ||
-        !store_is_hurried(h->events.list[n_newer - 1].author.name[STORE_AUTHOR_MESSAGE]))
+    if (status || !has_hurried(&h->events))
         return status;
-    for (int i = 0, tries = 0; !status && i < CHANGES_MAX && tries < TRIES_MAX; i++, at = end) {
-        const struct event *e;
-        bool is_same = false;
+    for (int i = 0, tries = 0; i < CHANGES_MAX && tries < TRIES_MAX; i++, at = end) {
+        const struct event *list;
+        int64_t earlier;
 
         status = read_back(h, at, h->oldest);
         if (status || at == h->events.n)
-            break;
+            return status;
         end = events_end_of_revision(&h->events, at);
         status = read_back(h, end, h->oldest);
-        e = &h->events.list[at];
-        if (status || events_revision_before(e) < MAX(h->oldest, 1) ||
-            (i >= RECENT && end < h->events.n && save_has_same_writer(&h->events.list[end], e)))
+        if (status)
+            return status;
+        list = h->events.list;
+        if (i >= RECENT && end < h->events.n && save_has_same_writer(&list[end], &list[at]))
             continue;
         tries++;
-        status = has_put_back(h, &h->events.list[n_newer - 1], e, &is_same);
-        if (!status && is_same)
-            status = check_not_back_at(h->c, h->path, events_revision_before(e), before);
+        earlier = events_revision_before(&list[at]);
+        if (earlier >= MAX(h->oldest, 1) && has_gone_back_to(h, &list[n_newer - 1], earlier))
+            return refuse_undo(h->c, earlier, before);
     }
-    return status;
+    return 0;
 }
 
 int last_change_check_no_undo(struct client *c, const char *path, int64_t before)
