@@ -24,8 +24,10 @@ setup() {
 teardown() { cd / && umount "$S"; }
 
 # Runs a command in a mount namespace that has the tools, and whose writes all go to $S.
+# An overlay would not show the mounts of which lib/alone.sh has made its /var/lib.
 machine() {
     within 300 unshare -m --propagation private sh -ec '
+        [ -z "${QFS_ALONE:-}" ] || umount -n -l /var/lib
         for dir in etc usr var/cache var/lib var/log var/spool; do
             lower=/$dir
             [ ! -d "$TOOLS/$dir" ] || lower=$lower:$TOOLS/$dir
