@@ -44,13 +44,15 @@ teardown_file() {
     machines_file_end
 }
 
+# The daemons stop before the names resolve again. Otherwise the second member could become a voter
+# in between, and the first one would have no majority in the next test.
 teardown() {
     local name
-    name_servers 127.0.0.54
-    touch "$QFS_ROOT/names"
     for name in r 2; do
         ! at 1 test -e "$QFS_ROOT/m$name/.quorum/status" || stop "$name"
     done
+    name_servers 127.0.0.54
+    touch "$QFS_ROOT/names"
     [ -n "${BATS_TEST_COMPLETED:-}" ] || tail "$QFS_ROOT"/output*
 }
 
