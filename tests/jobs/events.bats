@@ -116,8 +116,11 @@ cuts() {
     jobs_judge 'loss of a machine'
 }
 
+# The member connects again after up to 4.3 s, and has the rest of `timeout` (5 s) to catch up. With a
+# sanitizer, that is too short for what the others write at full speed.
 # bats test_tags=slow
 @test "a cut of three seconds" {
+    [ -z "${QFS_SANITIZE:-}" ] || export JOBS_PAUSE=0.4
     jobs_start
     cuts "$(rounds_of 2 10)" 3
     jobs_judge 'cut of 3 s'

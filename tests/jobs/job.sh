@@ -7,6 +7,8 @@
 #   .failed   the number of each other round
 #   .wrong    each wrong result that came with the status 0
 #
+# JOBS_PAUSE in the environment is a pause in seconds after each round with the status 0.
+#
 # shellcheck disable=SC2317 # the functions are called by their names
 job=$1 me=$2 name=$3 out=$4
 next=$((me % 3 + 1))
@@ -189,6 +191,7 @@ while runs; do
     round=$((round + 1))
     if "job_$job"; then
         echo "$round" >>"$report.ok"
+        [ -z "${JOBS_PAUSE:-}" ] || sleep "$JOBS_PAUSE"
     else
         echo "$round" >>"$report.failed"
         pace
