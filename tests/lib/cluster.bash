@@ -268,6 +268,7 @@ report_of() {
 
 leave_cluster_test() {
     local id rc=0
+    actors_end
     cd / || return 1
     for id in $(members); do # what a test paused must not stay so
         [ ! -s "$QFS_ROOT/m$id.pid" ] || [ -s "$QFS_ROOT/m$id.exit" ] || member_resume "$id" 2>/dev/null || true
