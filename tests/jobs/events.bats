@@ -120,7 +120,7 @@ cuts() {
 # sanitizer, that is too short for what the others write at full speed.
 # bats test_tags=slow
 @test "a cut of three seconds" {
-    [ -z "${QFS_SANITIZE:-}" ] || export JOBS_PAUSE=0.4
+    [ -z "${QFS_SANITIZE:-}" ] || export QFS_JOB_PAUSE=0.4
     jobs_start
     cuts "$(rounds_of 2 10)" 3
     jobs_judge 'cut of 3 s'

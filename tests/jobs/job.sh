@@ -7,7 +7,7 @@
 #   .failed   the number of each other round
 #   .wrong    each wrong result that came with the status 0
 #
-# JOBS_PAUSE in the environment is a pause in seconds after each round with the status 0.
+# QFS_JOB_PAUSE is a pause in seconds after each round with the status 0.
 #
 # shellcheck disable=SC2317 # the functions are called by their names
 job=$1 me=$2 name=$3 out=$4
@@ -191,7 +191,7 @@ while runs; do
     round=$((round + 1))
     if "job_$job"; then
         echo "$round" >>"$report.ok"
-        [ -z "${JOBS_PAUSE:-}" ] || sleep "$JOBS_PAUSE"
+        [ -z "${QFS_JOB_PAUSE:-}" ] || sleep "$QFS_JOB_PAUSE"
     else
         echo "$round" >>"$report.failed"
         pace
