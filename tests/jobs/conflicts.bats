@@ -142,6 +142,28 @@ kill_in_close() { close_waits "$1" && actor_signal "$1" KILL; }
     same 'failed commits' "$(metric failed_commits_total)" "$failed"
 }
 
+@test "a file that never had a content is no conflict, but one that was emptied is" {
+    local name
+    for name in B C D E; do actor_start $name setsid; done
+    begin_write A "$F.touched" wct result
+    begin_write B "$F.locked" wct result
+    begin_write C "$F.twice" wct result
+    begin_write D "$F.emptied" wct abandoned
+    begin_write E "$F" wt abandoned
+    cut_off
+    for name in A B C D E; do kill_in_close $name; done
+    write_elsewhere "$T.emptied" newer
+    touch "$M2/$T.touched"
+    flock -s "$M2/$T.locked" cat "$M2/$T.locked"
+    for name in "$T"{.twice,.twice,.emptied,}; do : >"$M2/$name"; done
+    reconnect
+    for name in touched locked twice; do is_stored "$T.$name" result; done
+    for name in "$T"{.emptied,}; do
+        wait_until 30 grep -q "commit of \"/\?$name\" .* got a newer content" "$M1.log"
+        holds "$M2/$name" ''
+    done
+}
+
 @test "a caller that still waits overwrites, and its file has the time of the commit unless it has set one" {
     local before cut_ended
     before=$(doubts)

@@ -5,6 +5,8 @@
 #include "fs/mount/locks/client.h"
 #include "store/base/clock.h"
 
+enum { EMPTY_CHANGES_MAX = 256 }; /* so many changes of an empty file are searched for a content */
+
 /* A file that cannot be read keeps the version 0, so that any content counts as a conflict. */
 static void begin_wait(struct conflict_check *c, const struct handle *h,
                        const struct commit_call *call)
@@ -59,10 +61,23 @@ void conflict_note_stored(const struct conflict_check *c, uint64_t ino, int64_t 
         const bool is_same_file = o->ino == ino || (c->name && o->name == c->name);
 
         if (o != c && is_same_file && o->wait.since_ns >= c->wait.since_ns && o->rev < rev) {
+            o->version = o->ino == ino ? o->version + 1 : c->version + 1;
             o->ino = ino;
-            o->version++;
         }
     }
+}
+
+/* Whether the file has been empty in all its versions after revision `since`, and in that one, as
+ * after touch or flock. What cannot be read counts as a content. */
+static bool has_stayed_empty(struct fs *fs, struct store_attr attr, int64_t since)
+{
+    for (int i = 0; i < EMPTY_CHANGES_MAX && attr.size == 0; i++) {
+        if (attr.version <= 1 || attr.mod_rev <= since)
+            return true;
+        if (store_getattr(fs->reader, attr.mod_rev - 1, attr.ino, &attr))
+            return false;
+    }
+    return false;
 }
 
 /* It looks at `rev`, since later revisions may have commits that are not noted yet. */
@@ -79,8 +94,9 @@ int conflict_find(struct conflict_check *c, int64_t rev)
     err = store_getattr(fs->reader, rev, c->wait.unchanged.ino, &attr);
     if (err)
         return err;
-    if (attr.version != c->version)
+    if (attr.version != c->version && !has_stayed_empty(fs, attr, c->rev))
         return QE_CANCELED;
+    c->version = attr.version;
     c->rev = rev;
     return 0;
 }

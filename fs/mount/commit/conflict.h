@@ -1,9 +1,9 @@
 /* Whether a conditional commit (wait/commit_wait.h) would overwrite a newer write.
  *
- * The store only tests that the file has not changed since the commit began to wait. Two kinds of
- * change are no conflict: one that leaves the content alone, such as a chmod, and a commit of this
- * mount that began earlier. After those the commit is sent again, with a later revision in its
- * condition. FUSE loop only. */
+ * The store only tests that the file has not changed since the commit began to wait. Three kinds of
+ * change are no conflict: one that leaves the content alone, such as a chmod; one that makes an
+ * empty file, or leaves it empty; and a commit of this mount that began earlier. After those the
+ * commit is sent again, with a later revision in its condition. FUSE loop only. */
 #ifndef QFS_FS_CONFLICT_H
 #define QFS_FS_CONFLICT_H
 
