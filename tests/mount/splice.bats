@@ -74,6 +74,24 @@ END
     same "from the start" "$(A pread 3 0 99 && said)" 192.168.100.200:8080
 }
 
+@test "a read that does not continue its last one gets the newest bytes" {
+    put f 0123456789
+    actor_start A setsid
+    A open 3 f r
+    A flock 3 s
+    same first "$(A pread 3 4 2 && said)" 45
+    for new in ab cd; do
+        printf %s $new | dd of=f bs=1 seek=4 conv=notrunc status=none
+        same again "$(A pread 3 4 2 && said)" $new
+    done
+    put f 'a longer content'
+    A open 4 copy wc
+    A seek 3 9
+    A copy 3 4 7
+    A close 4
+    holds copy content
+}
+
 @test "it still sees what its own process writes" {
     put f 0123456789
     within 60 python3 - <<'END'

@@ -113,6 +113,15 @@ int locked_catch_up(struct handle *h)
                : 0;
 }
 
+/* A read at the start needs no catching up: the cursor then moves by itself, or has the version
+ * whose size a stat has just told. */
+int locked_before_read(struct handle *h, off_t off)
+{
+    if (off == 0 || !holder_is_shared_reader(h) || pinned_continues(&h->cursor.pinned, off))
+        return 0;
+    return cursor_catch_up(h);
+}
+
 /* ---- What comes before a request ---- */
 
 /* Whether a holder can seek on the node although the kernel has not seen the edits there. */

@@ -37,6 +37,9 @@ bool locked_asks_as(const struct handle *writer, struct asker who);
 /* Moves an open file that takes part in a lock, or that edits an old content, to the newest
  * version. 0 or QE_*. */
 int locked_catch_up(struct handle *h);
+/* Moves a shared reader (file/holder.h) to the newest version, unless its read at `off` continues
+ * the last one. 0 or QE_*. */
+int locked_before_read(struct handle *h, off_t off);
 
 /* Begins the commits that have to come before a thread gets the size. `asked` is the open file by
  * which it asks, or NULL. True: they are on their way. */

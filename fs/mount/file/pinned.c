@@ -36,7 +36,7 @@ void pinned_add_size(struct pinned *p, struct content *c)
 }
 
 /* A shell reads ahead, and then seeks back to the end of its line. */
-static bool continues(const struct pinned *p, off_t off)
+bool pinned_continues(const struct pinned *p, off_t off)
 {
     return off > p->read_from && off <= p->read_to;
 }
@@ -53,7 +53,8 @@ struct content *pinned_find(const struct pinned *p, const struct content *shown,
     const size_t same = index_of(p, size);
     struct content *found = NULL;
 
-    if (p->begun && continues(p, off) && !content_begins_with(&shown->bytes, &p->begun->bytes))
+    if (p->begun && pinned_continues(p, off) &&
+        !content_begins_with(&shown->bytes, &p->begun->bytes))
         found = p->begun;
     else if (off == 0 && same < p->n_sizes && !asks_for_all_of(shown, size))
         found = p->by_size[same];

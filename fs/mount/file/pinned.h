@@ -27,6 +27,8 @@ struct pinned {               /* each content is a reference */
 
 /* The process was told the size of `c`. Without memory it is not kept. */
 void pinned_add_size(struct pinned *p, struct content *c);
+/* Whether a read at `off` continues the last one. */
+bool pinned_continues(const struct pinned *p, off_t off);
 /* The version that a read needs instead of `shown`, as a new reference; or NULL. */
 struct content *pinned_find(const struct pinned *p, const struct content *shown, size_t size,
                             off_t off);
