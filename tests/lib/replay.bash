@@ -56,15 +56,10 @@ in_both() {
     find "$T" "$S/tmpfs/t" -mindepth 1 -delete
 }
 
-# The IN_MODIFY that follows a local close has no fixed place. No IN_CLOSE_WRITE comes behind it.
-without_late_modify() {
-    tac | awk '$2 == "CLOSE_WRITE" { closes[$1] = 1 } $2 != "MODIFY" || closes[$1]' | tac
-}
-
 # sees TEXT: the recorded events of the test's directory are these lines, `NAME EVENT`.
 sees() {
     recorded
-    diff -u <(printf '%s\n' "$1") <(grep -P '^1\t' "$S/events" | cut -f 2- | tr '\t' ' ' | without_late_modify) >&2 || fail "other events"
+    diff -u <(printf '%s\n' "$1") <(grep -P '^1\t' "$S/events" | cut -f 2- | tr '\t' ' ') >&2 || fail "other events"
 }
 
 # ---- Daemons of a test's own ---------------------------------------------------------------------------------------------------------

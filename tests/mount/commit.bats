@@ -23,10 +23,10 @@ one_put() { # one_put TEXT CONTENT
     in_bash_and_dash one_put '/bin/echo v > f' 'v\n'
 }
 
-@test ": > f empties in one revision, and takes none where nothing changes" {
+@test ": > f takes one revision, also if the file is empty already" {
     expect_revisions 1 ': > f'
     holds f ''
-    expect_revisions 0 ': > f'
+    expect_revisions 1 ': > f'
     put f v
     QFS_SHELL=dash expect_revisions 1 ': > f'
     holds f ''

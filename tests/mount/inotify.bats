@@ -1,5 +1,5 @@
 # inotify for what local programs do: per name, the same sequence of events as on tmpfs (but for those that only tell of reading).
-# Each commit is followed by one more IN_MODIFY, some milliseconds later. So that event has no fixed place: programs.bats judges it.
+# Nobody looks at the files meanwhile. early.bats has the programs that do.
 load ../lib/harness
 # Without the failpoint, a change is told twice if its writer or the store waits 100 ms for a processor.
 setup_file() { QUORUMFS_FAILPOINTS=fs.replay.long=error mount_file; }
@@ -35,8 +35,7 @@ normalised() { sed -E 's/\t(sed|Cu|\.?[a-z0-9]+[.-]|\.[a-z]+\.)([A-Za-z0-9_]{6,8
 as_on_tmpfs() {
     recorded "$T" "$S/here" "$1" "$2" && recorded "$S/tmpfs/t" "$S/there" "$1" "$2" || return 1
     [ -s "$S/there" ] || { fail "nothing was recorded: $2"; return 1; }
-    diff -u <(normalised "$S/there" | grep -v 'MODIFY$' | uniq) <(normalised "$S/here" | grep -v 'MODIFY$' | uniq) >&2 || fail "other events than on tmpfs: $2"
-    same "missing" "$(comm -23 <(normalised "$S/there" | sort -u) <(normalised "$S/here" | sort -u))" ''
+    diff -u <(normalised "$S/there" | uniq) <(normalised "$S/here" | uniq) >&2 || fail "other events than on tmpfs: $2"
     find "$T" "$S/tmpfs/t" -mindepth 1 -delete
 }
 
@@ -63,9 +62,7 @@ as_on_tmpfs() {
     as_on_tmpfs 'echo old > f' 'exec 3>>f; echo a >&3; echo b >&3; exec 3>&-'
 }
 
-# What is committed before the close is told again when it is committed, which on a tmpfs it need not be: replay.bats has more.
 @test "fsync and O_SYNC" {
-    WITHOUT='MODIFY\|CLOSE_WRITE'
     as_on_tmpfs 'echo old > f' 'dd if=/dev/zero of=f bs=10 count=2 conv=fsync; chmod 600 f'
     as_on_tmpfs 'echo old > f' 'dd if=/dev/zero of=f bs=10 count=2 oflag=sync conv=notrunc; chmod 600 f'
     as_on_tmpfs : 'dd if=/dev/zero of=new bs=10 count=2 conv=fsync'
@@ -126,9 +123,9 @@ as_on_tmpfs() {
     as_on_tmpfs : 'mv $(mktemp name.XXXXXX) f'
 }
 
-# vim ends with an access list for the file, which tmpfs takes and this tree refuses, and it calls fsync.
+# vim ends with an access list for the file, which tmpfs takes and this tree refuses.
 @test "vim" {
-    WITHOUT='ATTRIB\|MODIFY\|CLOSE_WRITE'
+    WITHOUT=ATTRIB
     as_on_tmpfs 'echo v > f' 'vim -es -u NONE -i NONE -n -c "set backupcopy=yes" -c "%s/v/w/" -c wq f; mv f g'
     as_on_tmpfs 'echo v > f' 'vim -es -u NONE -i NONE -n -c "set backupcopy=no" -c "%s/v/w/" -c wq f'
 }
@@ -140,7 +137,6 @@ as_on_tmpfs() {
 }
 
 @test "python" {
-    WITHOUT='MODIFY\|CLOSE_WRITE'
     as_on_tmpfs : 'python3 -c "
 import os
 with open(\"t\", \"w\") as f:

@@ -27,6 +27,7 @@
 #include "fs/mount/commit/late.h"
 #include "fs/mount/commit/locked_content.h"
 #include "fs/mount/file/dropped.h"
+#include "fs/mount/file/early.h"
 #include "fs/mount/file/relation.h"
 #include "fs/mount/host/proc.h"
 #include "fs/mount/inotify/replay.h"
@@ -40,6 +41,12 @@ struct close_call {
     uint64_t owner;
     bool by_opener;
 };
+
+/* Whether the last close may have something to commit. */
+static bool has_changes(const struct handle *h)
+{
+    return draft_is_dirty(&h->draft) || h->draft.owes_time;
+}
 
 /* Whether the process has no other descriptor of this open file. The one that is being closed is not
  * in its table any more. The table does not tell of which open file a descriptor is. So if the file
@@ -162,7 +169,7 @@ static void close_decided(fuse_req_t req, struct handle *h, uint64_t owner, bool
 /* Nothing is committed by this close. If it was the last one, RELEASE follows at once, and commits. */
 static void leave_to_release(struct handle *h)
 {
-    if (!draft_is_dirty(&h->draft))
+    if (!has_changes(h))
         return;
     h->left = true;
     h->fs->left_ns = clock_boottime_ns();
@@ -192,7 +199,7 @@ static void close_seen(struct fs *fs, struct look seen, void *data)
 {
     struct close_call *c = data;
     struct handle *h = c->h;
-    bool due = draft_is_dirty(&h->draft) && (c->by_opener ? is_last_close(h, fuse_req_ctx(c->req)->pid, seen.table) : is_last_of_others(seen));
+    bool due = has_changes(h) && (c->by_opener ? is_last_close(h, fuse_req_ctx(c->req)->pid, seen.table) : is_last_of_others(seen));
     const bool killed = seen.killed && c->by_opener; /* the edits of another process that is killed are left to the opener, or to RELEASE */
 
     if (seen.table == PROC_UNKNOWN || !c->by_opener || (!due && has_other_writer(h)))
@@ -200,10 +207,13 @@ static void close_seen(struct fs *fs, struct look seen, void *data)
     if (seen.forbidden)
         tell_unseen(fs, CLOSE_FORBIDDEN);
     if (due && killed) {
-        dropped_note(h, "a signal has killed the writer");
+        if (draft_is_dirty(&h->draft))
+            dropped_note(h, "a signal has killed the writer");
         commit_abandon(h);
         due = false;
     }
+    if (due)
+        draft_renew_time(h); /* not earlier: a shell closes a copy of `9>FILE` before flock runs */
     if (seen.err == QE_SHUTDOWN && draft_is_dirty(&h->draft) && !draft_untold(&h->draft))
         draft_refuse(h, QE_SHUTDOWN, false); /* nothing can be committed any more */
     if (seen.err == QE_TIMEDOUT)
@@ -233,7 +243,7 @@ static struct look_for what_to_look_for(const struct handle *h, pid_t tid, bool 
 void close_flush(fuse_req_t req, struct handle *h, uint64_t owner)
 {
     const pid_t tid = fuse_req_ctx(req)->pid;
-    const bool matters = draft_is_dirty(&h->draft) || flock_has_ranges(h, owner) ||
+    const bool matters = has_changes(h) || flock_has_ranges(h, owner) ||
                          locked_has_pages_elsewhere(h);
     const bool by_opener = matters && proc_is_in(tid, h->tgid);
     struct look_for what;
@@ -296,6 +306,8 @@ void close_release(struct handle *h)
     else if (locked_has_pages_elsewhere(h))
         commit_idle(holder_writer(h->in)); /* its mapping has outlived its descriptor */
     replay_released(h->fs, (uint64_t)(uintptr_t)h);
+    draft_renew_time(h);
+    early_note_release(h);
     h->late = draft_is_dirty(&h->draft);
     if (h->late)
         late_begin(h->fs, h->in);
@@ -307,7 +319,7 @@ static struct handle *find_left(const struct fs *fs)
 {
     for (struct inode *in = fs->inodes->by_node; in; in = in->hh.next)
         for (struct handle *h = in->handles; h; h = h->next)
-            if (h->left && draft_is_dirty(&h->draft) && !h->released)
+            if (h->left && has_changes(h) && !h->released)
                 return h;
     return NULL;
 }

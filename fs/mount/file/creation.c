@@ -46,6 +46,7 @@ struct creation *creation_new(struct fs *fs, struct inode *in, uint64_t parent, 
     memcpy(c->name, name, c->name_len + 1);
     c->name_hash = store_name_hash(parent, name, c->name_len);
     c->made_ns = c->mtime_ns = c->ctime_ns = clock_realtime_ns();
+    c->opened_ns = clock_boottime_ns();
     DL_PREPEND(fs->inodes->creations, c);
     in->creation = c;
     creation_become(in, CREATION_LOCAL);
@@ -63,6 +64,7 @@ struct creation *creation_restore(struct fs *fs, struct inode *in, struct creati
     saved->name_hash = c->name_hash;
     saved->prev = c->prev;
     saved->next = c->next;
+    saved->was_missed = true; /* the looks before the restart are not known */
     *c = *saved;
     *saved = (struct creation){0};
     return c;

@@ -38,6 +38,8 @@ struct creation { /* of an inode that is LOCAL or SENT */
     pid_t session;       /* whose processes find the name */
     bool is_being_opened, is_scanned; /* tree/scanner.h */
     pid_t scanner;       /* is_scanned: by this session */
+    bool was_missed;     /* a lookup or a listing has lacked the name: early.h */
+    int64_t opened_ns;   /* as made_ns, but by clock_boottime_ns; 0: before a restart */
     uint32_t mode, uid, gid;
     uint32_t was_set;    /* STORE_ATTR_*: which of them a chmod or a chown has set */
     int64_t mtime_ns;    /* of the last write; or what utimens has set since */

@@ -19,7 +19,7 @@ static void become(struct handle *h, enum draft_state state)
 {
     static const unsigned moves[] = {
         [DRAFT_EMPTY] = TO(PRIMED) | TO(TRUNCATED) | TO(EDITS) | TO(WHOLE) | TO(LOST),
-        [DRAFT_PRIMED] = TO(EMPTY) | TO(WHOLE) | TO(LOST),
+        [DRAFT_PRIMED] = TO(EMPTY) | TO(TRUNCATED) | TO(WHOLE) | TO(LOST),
         [DRAFT_TRUNCATED] = TO(EMPTY) | TO(WHOLE) | TO(LOST),
         [DRAFT_EDITS] = TO(EMPTY) | TO(WHOLE) | TO(LOST),
         [DRAFT_WHOLE] = TO(EMPTY) | TO(LOST),
@@ -48,6 +48,7 @@ void draft_check(const struct handle *h)
     invariant(has_edits || (d->state == DRAFT_LOST) == (d->error != 0));
     invariant(has_edits || !(d->wrote || d->replaced));
     invariant(!d->is_told || d->error);
+    invariant(!d->owes_time || !(has_edits || d->error));
     invariant(h->writable || !(draft_is_pending(d) || d->rights.valid));
     invariant((d->counted > 0) == draft_is_dirty(d));
     invariant(n_sent <= d->in_flight);
@@ -121,7 +122,7 @@ static void stamp(struct handle *h)
 static void end_edit(struct handle *h, int64_t size)
 {
     h->size = size;
-    h->draft.replaced = false;
+    h->draft.replaced = h->draft.owes_time = false;
 }
 
 void draft_written_by(struct handle *h, uid_t uid)
@@ -202,6 +203,51 @@ int draft_open_trunc(struct handle *h, int64_t version)
 void draft_prime(struct handle *h, bool is_primed)
 {
     become(h, is_primed ? DRAFT_PRIMED : DRAFT_EMPTY);
+}
+
+static bool has_other_edits(const struct handle *h)
+{
+    for (const struct handle *o = handle_first(h->in); o; o = handle_next(o))
+        if (o->draft.in_flight || (o != h && draft_is_dirty(&o->draft)))
+            return true;
+    return false;
+}
+
+/* Whatever was written since the O_TRUNC has to stay, and sets the time by itself. */
+static int truncate_if_empty(struct handle *h)
+{
+    struct store_attr attr;
+    int err;
+
+    if (h->fs->stage == FS_STOPPED)
+        return QE_SHUTDOWN;
+    if (creation_is_private(h->fs, h->in) || has_other_edits(h))
+        return 0;
+    err = store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr);
+    if (err || attr.size > 0)
+        return err == QE_NOENT ? 0 : err;
+    err = draft_open_trunc(h, attr.version);
+    if (!err)
+        h->draft.written_ns = h->opened_ns; /* that is when the kernel sent IN_MODIFY */
+    return err;
+}
+
+void draft_renew_time(struct handle *h)
+{
+    int err;
+
+    if (!h->draft.owes_time)
+        return;
+    h->draft.owes_time = false;
+    err = truncate_if_empty(h);
+    if (err)
+        draft_refuse(h, err, false);
+}
+
+void draft_cancel_times(struct inode *in)
+{
+    for (struct handle *h = handle_first(in); h; h = handle_next(h))
+        h->draft.owes_time = false;
 }
 
 void draft_make_due(struct handle *h)
@@ -357,6 +403,7 @@ void draft_drop(struct handle *h)
     take_edits(h, &edits);
     edits_fini(&edits);
     h->draft.rights = (struct rights){0};
+    h->draft.owes_time = false;
     forget_pages(&h->draft);
 }
 
@@ -374,6 +421,7 @@ void draft_refuse(struct handle *h, int err, bool is_told)
     assert(err);
     d->error = err;
     d->is_told = is_told;
+    d->owes_time = false;
     become(h, d->edits.n ? d->state : DRAFT_LOST);
 }
 

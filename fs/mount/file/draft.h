@@ -43,6 +43,7 @@ struct draft {
     /* The next commit. */
     struct edits edits;
     bool is_due;           /* it comes without edits, too: it makes or attaches the file */
+    bool owes_time;        /* O_TRUNC has found the file empty, and is still to set its time */
     int64_t found_version; /* TRUNCATED: what O_TRUNC found */
     struct rights rights;
     int64_t mtime_ns;  /* of the last write, by the wall clock; or what utimens has set since */
@@ -108,6 +109,11 @@ void draft_check(const struct handle *h);
 
 int draft_open_trunc(struct handle *h, int64_t version); /* becomes TRUNCATED */
 void draft_prime(struct handle *h, bool is_primed);      /* between EMPTY and PRIMED */
+/* If the draft owes the file a new time, it becomes TRUNCATED, so that its commit sets the time.
+ * After a failure it is LOST. */
+void draft_renew_time(struct handle *h);
+/* No open file sets the time any more: utimens has set it, which came later than their O_TRUNC. */
+void draft_cancel_times(struct inode *in);
 void draft_make_due(struct handle *h);
 int draft_make_file(struct handle *h, bool truncates); /* its open(2) makes a new file */
 /* `paged`: from a shared mapping, so at `off` even with O_APPEND. */

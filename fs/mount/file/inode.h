@@ -75,8 +75,11 @@ struct inode {
     bool stands_in;               /* an alias that lookups get while `real` runs an old content */
     struct store_attr *kept;      /* owned; last known attributes, for fstat after a deletion; or NULL */
     struct note *note;            /* noted.h; or NULL */
-    int64_t closed_ns;            /* when a close last committed it: inotify/replay_own.c */
-    bool is_closed_often;         /* another close had done so just before */
+    int64_t looked_ns;            /* when a program was last shown its committed state: early.h */
+    int64_t commit_ns;            /* when the commit began for which looks wait; 0: none. fresh/early_wait.h */
+    int64_t no_waits_until_ns;    /* before that time, no look at it waits */
+    int64_t closed_ns;            /* when a close last had to be told again: inotify/replay_own.c */
+    bool is_closed_often;         /* so had another one just before */
     UT_hash_handle hh;
 };
 
@@ -108,6 +111,7 @@ struct inode_table {
     struct sent_back sent_back[SENT_BACK_MAX]; /* by thread id */
     uint64_t reread_paths[REREAD_PATHS_MAX];   /* a ring of hashes: commit/reread.c has logged these */
     size_t n_reread_paths;
+    int64_t looked_ns;             /* when a program may last have looked at any file: early.h */
     struct inode *by_node;
     struct creation *creations;    /* all files in the making */
     struct commit_waiter *waiters; /* those of all files */

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <sys/stat.h>
 
+#include "fs/mount/file/early.h"
 #include "fs/mount/file/kept.h"
 #include "fs/mount/fresh/grant.h"
 #include "fs/mount/fresh/moves.h"
@@ -93,6 +94,7 @@ static void answer_missing(fuse_req_t req, uint64_t reached, fuse_ino_t parent, 
 {
     const struct fuse_entry_param none = {.entry_timeout = grant_name(fs_of(req), reached, parent, name, NULL).name_s};
 
+    early_note_missing(fs_of(req), parent, name);
     if (none.entry_timeout > 0)
         fuse_reply_entry(req, &none);
     else

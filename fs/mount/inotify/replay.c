@@ -181,8 +181,8 @@ static enum replay_kind kind_of(const struct replay_mail *m)
     case STORE_EV_PUT:
         if (m->made == STORE_MADE_NAME)
             return REPLAY_NAME;
-        /* An orphan is our own: the kernel told of its creation when the file was opened. */
-        return m->made == STORE_MADE_FILE && m->state != MAIL_ORPHAN ? REPLAY_FILE : REPLAY_CONTENT;
+        /* The kernel has told of an orphan's creation, but the name has been missing since. */
+        return m->made == STORE_MADE_FILE ? REPLAY_FILE : REPLAY_CONTENT;
     case STORE_EV_DELETE: return REPLAY_UNLINK;
     case STORE_EV_MKDIR: return REPLAY_MKDIR;
     case STORE_EV_RMDIR: return REPLAY_RMDIR;
@@ -257,7 +257,7 @@ static struct replay_mail *take_one(struct replay *r, struct replay_mail *m)
         return m;
     if (m->state == MAIL_SILENT) {
         if (m->op == STORE_EV_PUT)
-            replay__own_add(r, REPLAY_CONTENT, m->ino, m->parent, m->rev, m->applied_ns);
+            replay__own_add(r, m->ino, m->parent, m->rev, m->applied_ns);
         return m;
     }
     item.kind = kind_of(m);
@@ -699,7 +699,7 @@ int replay_tick(struct fs *fs, int wait_ms)
         wait_ms = sooner(wait_ms, NO_WORKER_MS);
     if (r->resting)
         wait_ms = sooner(wait_ms, (int)(REST_NS / 1000000));
-    return sooner(wait_ms, replay__own_wait_ms(r));
+    return sooner(wait_ms, replay__own_wait_ms(r, now));
 }
 
 /* ---- Life ---- */

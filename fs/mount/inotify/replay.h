@@ -68,11 +68,19 @@ void replay_hold(struct fs *fs, struct pending_hold *hold, const struct store_co
  * and drop the newer answer for the lseek. */
 void replay_hold_node(struct fs *fs, struct pending_hold *hold, fuse_ino_t node);
 void replay_let_go(struct fs *fs, struct pending_hold *hold);
-/* A close has committed. A worker causes IN_MODIFY, since the kernel's came before the commit. The
- * kernel tells of the close with the release of the open file, which comes at once unless another
- * process has inherited the file. If no release comes soon, a worker tells of that too.
- * `file` is any number that names the open file. */
-void replay_closed(struct fs *fs, uint64_t file, uint64_t ino, int64_t rev);
+/* A commit of an open file of this mount. commit/notify.h decides what it needs. */
+struct replay_commit {
+    uint64_t file; /* any number that names the open file; 0: that has been released */
+    uint64_t ino;
+    int64_t rev;
+    bool needs_modify;       /* it gets another IN_MODIFY */
+    const char *missed_name; /* this name in `parent` gets another IN_CREATE; or NULL */
+    uint64_t parent;
+    fuse_req_t close;        /* is answered with success after these events; or NULL */
+};
+/* Causes those events. IN_CLOSE_WRITE follows too, unless the open file is released soon: the kernel
+ * sends its own then. */
+void replay_committed(struct fs *fs, const struct replay_commit *commit);
 void replay_released(struct fs *fs, uint64_t file);
 /* Whether inotify is still to be told that the inode is deleted. Until then it must not look
  * deleted, or watchers would hear of it too early. */

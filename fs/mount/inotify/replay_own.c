@@ -1,31 +1,44 @@
-/* Commits of this member of which the kernel does not tell all. It tells of a write while that is
- * still private, and of a close only when the open file ends. So each commit is told once more.
- * They wait here, one for each file, so that a busy writer causes few calls of the replayer.
+/* Events for commits of this mount, besides those of the kernel. commit/notify.h decides which
+ * commits need another IN_MODIFY. This file causes it, and sees to it that IN_CLOSE_WRITE follows
+ * each commit.
  *
- * A file that is closed again and again waits until it is quiet. Until then the kernel's IN_MODIFY
- * for each write also follows the commit before it. */
+ * - A close waits until its IN_MODIFY has been told. The kernel's IN_CLOSE_WRITE then comes last.
+ * - Other commits that need IN_MODIFY get both events. They wait in `silent`, one for each file, so
+ *   that a busy writer causes few calls of the replayer.
+ * - A file that is closed again and again goes that way too, and waits until it is quiet. Until
+ * then the kernel's IN_MODIFY for each write also follows the commit before it.
+ * - The kernel sends IN_CLOSE_WRITE only when the open file ends. A commit waits for that in
+ *   `closing`. If the open file lives on, after an fsync or in a child, it goes to `silent`. */
+#include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "fs/mount/file/inode.h"
 #include "fs/mount/inotify/replay_parts.h"
+#include "fs/mount/wait/until.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
-enum { SILENT_AT_ONCE = 8 };            /* files that are told in one round */
-#define SILENT_PACE_NS INT64_C(5000000) /* between two rounds: writers must not suffer */
-#define RELEASE_NS INT64_C(100000000)   /* a close is followed by its release in much less */
-#define QUIET_NS INT64_C(50000000)      /* a file is quiet after so long without a close */
-#define PUT_OFF_NS INT64_C(500000000)   /* at most, since writes to a mapping cause no IN_MODIFY */
+enum {
+    SILENT_AT_ONCE = 8,  /* files that are told in one round */
+    LINE_LOOK_MAX = 256, /* so many items of a file are searched for those of a close */
+};
+#define SILENT_PACE_NS (5 * MS)  /* between two rounds: writers must not suffer */
+#define RELEASE_NS (250 * MS)    /* writers pause between fsync and close, but seldom so long */
+#define QUIET_NS (50 * MS)       /* a file is quiet after so long without a close */
+#define PUT_OFF_NS (500 * MS)    /* at most, since writes to a mapping cause no IN_MODIFY */
+#define CLOSE_WAIT_NS (100 * MS) /* a close waits at most so long for the replayer */
 
-void replay__own_add(struct replay *r, enum replay_kind kind, uint64_t ino, uint64_t parent,
-                     int64_t rev, int64_t applied_ns)
+/* ---- Commits that get IN_MODIFY and IN_CLOSE_WRITE ---- */
+
+void replay__own_add(struct replay *r, uint64_t ino, uint64_t parent, int64_t rev,
+                     int64_t applied_ns)
 {
     struct replay_silent *s;
 
     HASH_FIND(hh, r->silent, &ino, sizeof ino, s);
     if (s) {
-        s->rev = rev;
-        s->kind = s->kind == REPLAY_CONTENT ? s->kind : kind;
+        s->rev = rev > s->rev ? rev : s->rev;
         r->stats.superseded++;
         return;
     }
@@ -34,8 +47,7 @@ void replay__own_add(struct replay *r, enum replay_kind kind, uint64_t ino, uint
         r->stats.failed++;
         return;
     }
-    *s = (struct replay_silent){
-        .kind = kind, .ino = ino, .rev = rev, .applied_ns = applied_ns, .parent = parent};
+    *s = (struct replay_silent){.ino = ino, .rev = rev, .applied_ns = applied_ns, .parent = parent};
     HASH_ADD(hh, r->silent, ino, sizeof s->ino, s);
     if (!s->hh.tbl) {
         free(s);
@@ -44,13 +56,12 @@ void replay__own_add(struct replay *r, enum replay_kind kind, uint64_t ino, uint
 }
 
 /* The kernel may have forgotten a closed file by now. Its directory can still be watched. */
-static uint64_t parent_of(struct replay *r, const struct replay_silent *s)
+static uint64_t parent_of(struct replay *r, uint64_t ino)
 {
     struct buf name = {0};
-    uint64_t parent = s->parent;
+    uint64_t parent = 0;
 
-    if (!parent && !replay__is_known(r, s->ino) &&
-        store_name(r->fs->reader, s->ino, &parent, &name))
+    if (!replay__is_known(r, ino) && store_name(r->fs->reader, ino, &parent, &name))
         parent = 0; /* it was deleted */
     buf_fini(&name);
     return parent;
@@ -58,7 +69,7 @@ static uint64_t parent_of(struct replay *r, const struct replay_silent *s)
 
 static bool is_put_off(struct replay *r, const struct replay_silent *s, int64_t now_ns)
 {
-    const struct inode *in = s->kind == REPLAY_MODIFY ? inode_find(r->fs, s->ino) : NULL;
+    const struct inode *in = inode_find(r->fs, s->ino);
 
     return in && in->is_closed_often && now_ns - in->closed_ns < QUIET_NS &&
            now_ns - s->applied_ns < PUT_OFF_NS;
@@ -66,11 +77,11 @@ static bool is_put_off(struct replay *r, const struct replay_silent *s, int64_t 
 
 static void tell_one(struct replay *r, struct replay_silent *s)
 {
-    const struct replay_item item = {.kind = s->kind,
+    const struct replay_item item = {.kind = REPLAY_CONTENT,
                                      .rev = s->rev,
                                      .applied_ns = s->applied_ns,
                                      .ino = s->ino,
-                                     .parent = parent_of(r, s)};
+                                     .parent = s->parent ? s->parent : parent_of(r, s->ino)};
 
     HASH_DEL(r->silent, s);
     replay__add(r, &item, "", 0, "", 0);
@@ -94,6 +105,8 @@ static void tell_silent(struct replay *r, int64_t now_ns)
     }
 }
 
+/* ---- Commits that wait for the kernel's IN_CLOSE_WRITE ---- */
+
 static struct replay_closing *closing_of(const struct replay *r, uint64_t file)
 {
     struct replay_closing *c;
@@ -102,55 +115,178 @@ static struct replay_closing *closing_of(const struct replay *r, uint64_t file)
     return c;
 }
 
-void replay_closed(struct fs *fs, uint64_t file, uint64_t ino, int64_t rev)
+/* The time counts from the first commit, so that a writer that syncs all the time is told of too.
+ */
+static void await_release(struct replay *r, const struct replay_commit *commit, int64_t now_ns)
 {
-    struct replay *r = fs->replay;
-    struct replay_closing *c = closing_of(r, file);
-    struct inode *in = inode_find(fs, ino);
-    const int64_t now_ns = clock_boottime_ns();
+    struct replay_closing *c = closing_of(r, commit->file);
 
-    if (in) {
-        in->is_closed_often = now_ns - in->closed_ns < QUIET_NS;
-        in->closed_ns = now_ns;
-    }
-    if (c)
-        c->rev = rev;
-    if (c || !r->running)
+    if (c) {
+        c->rev = commit->rev;
         return;
+    }
     c = malloc(sizeof *c);
     if (c) {
-        *c = (struct replay_closing){.file = file, .ino = ino, .rev = rev, .closed_ns = now_ns};
+        *c = (struct replay_closing){
+            .file = commit->file, .ino = commit->ino, .rev = commit->rev, .since_ns = now_ns};
         HASH_ADD(hh, r->closing, file, sizeof c->file, c);
     }
     if (c && c->hh.tbl)
         return;
     free(c); /* memory is short, so it cannot wait for the release */
-    replay__own_add(r, REPLAY_CONTENT, ino, 0, rev, now_ns);
+    replay__own_add(r, commit->ino, 0, commit->rev, now_ns);
 }
 
-/* The kernel has sent IN_CLOSE_WRITE by now. So IN_MODIFY always comes behind it. */
-void replay_released(struct fs *fs, uint64_t file)
+static void end_closing(struct replay *r, struct replay_closing *c)
 {
-    struct replay_closing *c = closing_of(fs->replay, file);
-
     if (!c)
         return;
-    replay__own_add(fs->replay, REPLAY_MODIFY, c->ino, 0, c->rev, c->closed_ns);
-    HASH_DEL(fs->replay->closing, c);
+    HASH_DEL(r->closing, c);
     free(c);
 }
 
-/* Tells of commits by a close whose open file lives on in another process. */
+void replay_released(struct fs *fs, uint64_t file)
+{
+    end_closing(fs->replay, closing_of(fs->replay, file));
+}
+
+static int64_t closing_left_ns(const struct replay_closing *c, int64_t now_ns)
+{
+    return c->since_ns + replay__grace_ns(RELEASE_NS) - now_ns;
+}
+
 static void tell_closing(struct replay *r, int64_t now_ns)
 {
     struct replay_closing *c;
 
-    while ((c = r->closing) && now_ns - c->closed_ns >= replay__grace_ns(RELEASE_NS)) {
-        replay__own_add(r, REPLAY_CONTENT, c->ino, 0, c->rev, now_ns);
-        HASH_DEL(r->closing, c);
-        free(c);
+    while ((c = r->closing) && closing_left_ns(c, now_ns) <= 0) {
+        replay__own_add(r, c->ino, 0, c->rev, now_ns);
+        end_closing(r, c);
     }
 }
+
+/* ---- Closes that wait for the replayer ---- */
+
+struct waiting_close {
+    uint64_t ino;
+    int64_t rev;
+};
+
+/* Whether the queue has no more items of the commit. Behind too many others, it is taken to have.
+ */
+static bool is_told(struct replay *r, const struct waiting_close *w)
+{
+    const struct replay_link *l = replay_queue_line(&r->queue, w->ino);
+
+    for (int i = 0; l && i < LINE_LOOK_MAX && l->item->rev != w->rev; i++)
+        l = l->next;
+    return !l;
+}
+
+static int64_t close_end_ns(struct fs *fs, const void *data)
+{
+    return is_told(fs->replay, data) ? 0 : INT64_MAX;
+}
+
+/* The commit has succeeded, however the wait has ended. If the close comes before its IN_MODIFY
+ * after all, another IN_CLOSE_WRITE has to follow. */
+static void answer_close(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino,
+                         void *data)
+{
+    struct waiting_close *w = data;
+
+    (void)err, (void)rev, (void)ino;
+    if (req)
+        fuse_reply_err(req, 0);
+    if (fs->replay->running && !is_told(fs->replay, w))
+        replay__own_add(fs->replay, w->ino, 0, w->rev, clock_boottime_ns());
+    free(w);
+}
+
+/* Notes a close that needs more events. Returns whether another one has come just before. */
+static bool is_closed_often(struct fs *fs, uint64_t ino, int64_t now_ns)
+{
+    struct inode *in = inode_find(fs, ino);
+
+    if (!in)
+        return false;
+    in->is_closed_often = now_ns - in->closed_ns < QUIET_NS;
+    in->closed_ns = now_ns;
+    return in->is_closed_often;
+}
+
+/* Tells IN_MODIFY, and answers the close after that. False: the close does not wait. */
+static bool tell_before_close(struct replay *r, const struct replay_commit *commit, int64_t now_ns)
+{
+    struct replay_item item = {
+        .kind = REPLAY_MODIFY, .rev = commit->rev, .applied_ns = now_ns, .ino = commit->ino};
+    struct waiting_close *w =
+        is_closed_often(r->fs, commit->ino, now_ns) ? NULL : malloc(sizeof *w);
+
+    if (!w)
+        return false;
+    *w = (struct waiting_close){commit->ino, commit->rev};
+    item.parent = parent_of(r, commit->ino);
+    if (commit->needs_modify)
+        replay__add(r, &item, "", 0, "", 0);
+    until_wait(commit->close, &(struct until_call){.end_ns = close_end_ns,
+                                                   .settle = answer_close,
+                                                   .data = w,
+                                                   .longest_ns = replay__grace_ns(CLOSE_WAIT_NS)});
+    return true;
+}
+
+/* ---- Commits that come in ---- */
+
+/* If the file has lost the name already, the event of that removal or rename tells enough. */
+static void tell_name(struct replay *r, const struct replay_commit *commit, int64_t now_ns)
+{
+    const struct replay_item item = {.kind = REPLAY_NAME,
+                                     .rev = commit->rev,
+                                     .applied_ns = now_ns,
+                                     .ino = commit->ino,
+                                     .parent = commit->parent};
+    const char *name = commit->missed_name;
+    struct store_attr attr;
+
+    if (!store_lookup(r->fs->reader, STORE_HEAD, commit->parent, name, strlen(name), &attr) &&
+        attr.ino == commit->ino)
+        replay__add(r, &item, name, strlen(name), "", 0);
+}
+
+static void tell_again(struct replay *r, const struct replay_commit *commit, int64_t now_ns)
+{
+    replay_drain(r->fs); /* older changes come first */
+    if (commit->missed_name)
+        tell_name(r, commit, now_ns);
+    if (commit->close && tell_before_close(r, commit, now_ns)) {
+        await_release(r, commit, now_ns);
+        return;
+    }
+    if (commit->close)
+        fuse_reply_err(commit->close, 0);
+    end_closing(r, closing_of(r, commit->file));
+    replay__own_add(r, commit->ino, 0, commit->rev, now_ns);
+}
+
+void replay_committed(struct fs *fs, const struct replay_commit *commit)
+{
+    struct replay *r = fs->replay;
+    const bool is_missed = commit->needs_modify || commit->missed_name;
+
+    assert(!commit->close || is_missed);
+    if (!r->running || fs->stage != FS_SERVING || fs->opt->no_inotify) {
+        if (commit->close)
+            fuse_reply_err(commit->close, 0);
+    } else if (is_missed) {
+        tell_again(r, commit, clock_boottime_ns());
+        replay__dispatch(r);
+    } else if (commit->file) {
+        await_release(r, commit, clock_boottime_ns());
+    }
+}
+
+/* ---- The loop ---- */
 
 void replay__own_tell(struct replay *r, int64_t now_ns)
 {
@@ -158,24 +294,21 @@ void replay__own_tell(struct replay *r, int64_t now_ns)
     tell_silent(r, now_ns);
 }
 
-int replay__own_wait_ms(const struct replay *r)
+int replay__own_wait_ms(const struct replay *r, int64_t now_ns)
 {
-    if (!r->silent && !r->closing)
-        return -1;
-    return (int)((r->silent ? SILENT_PACE_NS : RELEASE_NS) / MS);
+    if (r->silent)
+        return (int)(SILENT_PACE_NS / MS);
+    return r->closing ? (int)(closing_left_ns(r->closing, now_ns) / MS) + 1 : -1;
 }
 
 void replay__own_fini(struct replay *r)
 {
     struct replay_silent *s, *tmp;
-    struct replay_closing *c, *tmp2;
 
     HASH_ITER(hh, r->silent, s, tmp) {
         HASH_DEL(r->silent, s);
         free(s);
     }
-    HASH_ITER(hh, r->closing, c, tmp2) {
-        HASH_DEL(r->closing, c);
-        free(c);
-    }
+    while (r->closing)
+        end_closing(r, r->closing);
 }

@@ -43,10 +43,11 @@ struct replay_frame *replay__frame_of(struct replay *r, pid_t pid); /* NULL: not
 
 /* ---- Own commits ---- */
 
-/* Notes a commit of which the kernel does not tell all. `kind` is CONTENT or MODIFY. */
-void replay__own_add(struct replay *r, enum replay_kind kind, uint64_t ino, uint64_t parent, int64_t rev, int64_t applied_ns);
+/* Notes a commit that is to get IN_MODIFY and IN_CLOSE_WRITE. */
+void replay__own_add(struct replay *r, uint64_t ino, uint64_t parent, int64_t rev, int64_t applied_ns);
 void replay__own_tell(struct replay *r, int64_t now_ns); /* adds items for those whose time has come */
-int replay__own_wait_ms(const struct replay *r);         /* until it has more to do; -1: nothing waits */
+/* After replay__own_tell: how long until it has more to do. -1: nothing waits. */
+int replay__own_wait_ms(const struct replay *r, int64_t now_ns);
 void replay__own_fini(struct replay *r);
 
 /* ---- Planning ---- */
@@ -158,18 +159,18 @@ struct replay_local {
 /* A file with commits of which the kernel does not tell. They are told together, when its turn
  * comes. */
 struct replay_silent {
-    enum replay_kind kind; /* CONTENT; or MODIFY, if the kernel has told of a close */
     uint64_t ino; /* key */
     int64_t rev, applied_ns;
     uint64_t parent;
     UT_hash_handle hh; /* in order of insertion */
 };
 
-/* A commit by a close, whose open file has not been released yet. */
+/* An open file with commits that no IN_CLOSE_WRITE has followed yet. */
 struct replay_closing {
     uint64_t file; /* key */
     uint64_t ino;
-    int64_t rev, closed_ns;
+    int64_t rev;      /* of the last of them */
+    int64_t since_ns; /* of the first */
     UT_hash_handle hh; /* in order of insertion */
 };
 

@@ -8,6 +8,7 @@
 #include "fs/mount/inotify/replay.h"
 #include "fs/mount/tree/tree.h"
 #include "fs/mount/wait/until.h"
+#include "store/base/units.h"
 
 struct lookup {
     fuse_ino_t node; /* of the new file */
@@ -66,12 +67,12 @@ static bool finds_at_once(struct fs *fs, const struct creation *c, pid_t session
                                      !creation_find(fs, 0, c->parent, c->name, session));
 }
 
-static bool may_go_on(struct fs *fs, const void *data)
+static int64_t end_ns(struct fs *fs, const void *data)
 {
     const struct lookup *l = data;
     const struct creation *c = being_opened(inode_find(fs, l->node));
 
-    return !c || (!l->is_replay && finds_at_once(fs, c, l->session));
+    return !c || (!l->is_replay && finds_at_once(fs, c, l->session)) ? 0 : INT64_MAX;
 }
 
 static void go_on(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
@@ -114,6 +115,7 @@ bool scanner_lookup(fuse_req_t req, fuse_ino_t parent, const char *name, scanner
     }
     *l = (struct lookup){c->in->node, parent, session, is_replay, again};
     memcpy(l->name, c->name, sizeof l->name);
-    until_wait(req, may_go_on, go_on, l);
+    until_wait(req, &(struct until_call){
+                        .end_ns = end_ns, .settle = go_on, .data = l, .longest_ns = SECOND});
     return true;
 }

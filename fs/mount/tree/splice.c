@@ -15,6 +15,7 @@
 #include "fs/mount/host/proc.h"
 #include "fs/mount/tree/tree.h"
 #include "fs/mount/wait/until.h"
+#include "store/base/units.h"
 #include "store/base/failpoint.h"
 
 enum { THREADS_MAX = 256, PAUSE_FIRST_NS = 20000, PAUSE_MAX_NS = 5000000 };
@@ -77,12 +78,12 @@ static bool start_look(struct fs *fs, struct page_read *r)
     return false;
 }
 
-static bool is_decided(struct fs *fs, const void *data)
+static int64_t end_ns(struct fs *fs, const void *data)
 {
     const struct page_read *r = data;
 
     (void)fs;
-    return r->verdict != UNDECIDED;
+    return r->verdict == UNDECIDED ? INT64_MAX : 0;
 }
 
 static void answer(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
@@ -114,7 +115,8 @@ static void serve_or_refuse(fuse_req_t req, fuse_ino_t node, size_t size, off_t 
                                 .off = off,
                                 .fi = *fi};
     if (r && start_look(fs_of(req), r)) {
-        until_wait(req, is_decided, answer, r);
+        until_wait(req, &(struct until_call){
+                            .end_ns = end_ns, .settle = answer, .data = r, .longest_ns = SECOND});
         return;
     }
     free(r);

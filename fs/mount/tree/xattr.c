@@ -6,6 +6,7 @@
 #include <sys/xattr.h>
 
 #include "fs/mount/commit/commit.h"
+#include "fs/mount/file/early.h"
 #include "fs/mount/tree/tree.h"
 #include "fs/mount/wait/pending.h"
 #include "store/base/failpoint.h"
@@ -129,12 +130,14 @@ void xattrs_list_at(fuse_req_t req, int64_t at, uint64_t ino, size_t size)
 void xattrs_get(fuse_req_t req, fuse_ino_t node, const char *name, size_t size)
 {
     struct fs *fs = fs_of(req);
-    const struct inode *in = inode_find(fs, node);
+    struct inode *in = inode_find(fs, node);
     const bool pending = creation_is_hidden(fs, in);
     const struct store_xattr *x;
     struct buf value = {0};
     int err = xattrs_readable(name);
 
+    if (in && xattrs_is_fact(name))
+        early_note_look(in);
     if (!err && pending && xattrs_is_lease(name)) {
         err = attach_get_pending(fs, in->creation, &value);
     } else if (!err && pending) {

@@ -215,6 +215,11 @@ bool pending_is_awaited(struct pending *p)
     return p->call.req && !atomic_load(&p->claimed);
 }
 
+bool pending_is_interrupted(const struct pending *p)
+{
+    return p->marked;
+}
+
 void pending_finish(struct pending *p, int err, int64_t rev, uint64_t ino)
 {
     struct pending_queue *q = p->fs->pending;

@@ -25,8 +25,9 @@ typedef void (*pending_settle_cb)(struct fs *fs, fuse_req_t req, int err, int64_
 /* What the kernel tells this machine's watchers (inotify) of a command that was applied. */
 enum pending_news {
     PENDING_ANNOUNCED, /* all: it does when the caller's system call succeeds */
-    PENDING_SILENT,    /* nothing: there is no such call (fsync, O_SYNC), or it has told before */
+    PENDING_SILENT,    /* nothing: there is no such call, or it has told before */
     PENDING_ORPHAN,    /* nothing, since the caller was killed; only pending.c finds this out */
+    PENDING_COMMIT,    /* of an open file: its `settle` tells what the kernel does not */
     PENDING_INJECTED,  /* nothing that fits: as with another member's command, replay.h tells it */
 };
 /* The nodes whose kernel locks a caller holds while its command is on its way. */
@@ -96,6 +97,7 @@ struct pending *pending_wait(struct fs *fs, const struct pending_call *call);
 struct pending *pending_refuse(struct fs *fs, const struct pending_call *call, int err); /* it cannot wait: replies, settles, returns NULL */
 void pending_finish(struct pending *p, int err, int64_t rev, uint64_t ino);
 bool pending_is_awaited(struct pending *p); /* its request has no answer yet */
+bool pending_is_interrupted(const struct pending *p); /* its caller has got a signal. FUSE loop */
 
 /* Calls settle(fs, NULL, 0, 0, 0, data) on the FUSE loop soon. 0 or QE_NOMEM. Any thread. */
 int pending_post(struct fs *fs, pending_settle_cb settle, void *data);

@@ -5,14 +5,20 @@
 
 #include "fs/mount/wait/pending.h"
 
-enum { UNTIL_MS = 1000 };
+struct until_call {
+    /* Returns when the wait ends if nothing changes, by clock_boottime_ns: 0 if it is over, and
+     * INT64_MAX if only `longest_ns` bounds it. It is asked before the loop sleeps, so it has to be
+     * cheap. */
+    int64_t (*end_ns)(struct fs *fs, const void *data);
+    pending_settle_cb settle;
+    void *data;
+    int64_t longest_ns;
+    bool ends_at_signal; /* also at one that the caller handles */
+};
 
-/* It is asked before the loop sleeps, so it has to be cheap. */
-typedef bool (*until_cb)(struct fs *fs, const void *data);
-
-/* `settle` runs when the condition holds, after UNTIL_MS, or when the member begins to stop. It
- * does not wait if too many requests do. */
-void until_wait(fuse_req_t req, until_cb holds, pending_settle_cb settle, void *data);
+/* `settle` runs when the wait ends, or when the member begins to stop. It does not wait if too many
+ * requests do. */
+void until_wait(fuse_req_t req, const struct until_call *call);
 
 int until_tick(struct fs *fs); /* how many ms the loop may sleep; -1: any time */
 void until_close(struct fs *fs);

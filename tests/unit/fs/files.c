@@ -5,6 +5,7 @@
 
 #include "fs/mount/file/loss.h"
 #include "fs/mount/host/kernel.h"
+#include "fs/mount/inotify/replay.h"
 #include "fs/mount/tree/tree.h"
 
 struct sent sent[SENT_MAX];
@@ -23,7 +24,7 @@ void *__wrap_fuse_req_userdata(fuse_req_t req);
 int __wrap_fuse_req_getgroups(fuse_req_t req, int size, gid_t list[]);
 int __wrap_replica_writable(struct replica *r);
 void __wrap_replica_glance(struct replica *r, struct store_glance *out);
-void __wrap_replay_closed(struct fs *f, uint64_t fh, uint64_t ino, int64_t rev);
+void __wrap_replay_committed(struct fs *f, const struct replay_commit *commit);
 pid_t __wrap_proc_session(pid_t tid);
 pid_t __wrap_proc_tgid(pid_t tid);
 bool __wrap_proc_is_in(pid_t tid, pid_t tgid);
@@ -89,9 +90,11 @@ void __wrap_replica_glance(struct replica *r, struct store_glance *out)
     store_glance(kit->s, out);
 }
 
-void __wrap_replay_closed(struct fs *f, uint64_t fh, uint64_t ino, int64_t rev)
+void __wrap_replay_committed(struct fs *f, const struct replay_commit *commit)
 {
-    (void)f, (void)fh, (void)ino, (void)rev;
+    (void)f;
+    if (commit->close)
+        __wrap_fuse_reply_err(commit->close, 0);
 }
 
 pid_t __wrap_proc_session(pid_t tid)

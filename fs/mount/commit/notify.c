@@ -1,0 +1,82 @@
+#include "fs/mount/commit/notify.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "fs/mount/file/early.h"
+#include "fs/mount/inotify/replay.h"
+
+void notify_begin(struct notify *n, struct handle *h, const struct commit_call *call)
+{
+    *n = (struct notify){.h = h,
+                         .kind = call->kind,
+                         .written_ns = h->draft.written_ns,
+                         .has_pages = h->draft.has_pages,
+                         .owes_answer = call->req != NULL};
+}
+
+/* Whether the kernel's own events may not have reached the watchers of the file. That is so if it
+ * knows the file by another name or number than they do, or if the call has not returned success.
+ */
+static bool lacks_events(const struct notify *n)
+{
+    const struct inode *in = n->h->in;
+
+    return n->has_pages || n->owes_answer || n->is_redirected || n->h->moved ||
+           inode_has_alias(in) || in->next_alias;
+}
+
+/* Whether a watcher may be left with the old content, size or time. */
+static bool needs_modify(const struct notify *n, bool is_name_missed)
+{
+    if (lacks_events(n))
+        return true;
+    if (!n->written_ns)
+        return false;
+    if (is_name_missed)
+        return true;
+    /* The IN_MODIFY of a write with O_SYNC comes after its commit. */
+    return n->kind != COMMIT_WRITE && early_was_looked_at(n->h, n->written_ns);
+}
+
+/* An fsync cannot wait, since the kernel has locked the file and the replayer needs that lock.
+ * After a rename the kernel may report the close by the old name, so the wait would not help. */
+bool notify_keeps_answer(struct notify *n, fuse_req_t req)
+{
+    const struct inode *in = n->h->in;
+    const bool is_name_missed = creation_is_sent(in) && in->creation->was_missed;
+
+    n->owes_answer = false;
+    if (n->kind != COMMIT_CLOSE || n->h->moved || in->lease)
+        return false;
+    if (is_name_missed || needs_modify(n, false))
+        n->close = req;
+    return n->close != NULL;
+}
+
+void notify_settling(struct notify *n, const struct creation *c)
+{
+    if (!c || !c->was_missed)
+        return;
+    n->parent = c->parent;
+    memcpy(n->missed_name, c->name, sizeof n->missed_name);
+}
+
+void notify_end(const struct notify *n, int64_t rev)
+{
+    const struct handle *h = n->h;
+    const bool is_name_missed = n->missed_name[0] != 0;
+    struct replay_commit commit = {.ino = h->in->ino, .rev = rev, .close = n->close};
+
+    if (h->in->lease) { /* it is told like the commit of another member: inode_news */
+        assert(!n->close);
+        return;
+    }
+    commit.file = h->released ? 0 : (uint64_t)(uintptr_t)h;
+    commit.needs_modify = needs_modify(n, is_name_missed);
+    if (is_name_missed) {
+        commit.parent = n->parent;
+        commit.missed_name = n->missed_name;
+    }
+    replay_committed(h->fs, &commit);
+}
