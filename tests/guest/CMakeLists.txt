@@ -12,11 +12,17 @@ function(qfs_guest_test name)
     set_tests_properties(guest/${name} PROPERTIES LABELS guest TIMEOUT 3600)
 endfunction()
 
-qfs_guest_test(everyday readme.bats)
+# The kernel causes the events of local writes, so each kernel has to show them.
+set(events "")
+if(QFS_FAILPOINTS)
+    set(events ../mount/events_ext4.bats)
+endif()
+
+qfs_guest_test(everyday readme.bats ${events})
 qfs_busy_tests(100 guest/everyday)
 
 foreach(kernel 5.10 6.1 6.12 sid)
-    set(both --kernel ${kernel} readme.bats faults.sh)
+    set(both --kernel ${kernel} readme.bats ${events} faults.sh)
     qfs_guest_test(${kernel}-two-processors --cpus 2 ${both})
     qfs_guest_test(${kernel}-user-with-yama --kernel ${kernel} --user --yama 1 readme.bats)
     qfs_guest_test(${kernel} ${both})
