@@ -19,6 +19,8 @@
 #include "fs/mount/inotify/replayer.h"
 #include "store/base/clock.h"
 
+static_assert((int)REPLAY_SHARED_MAX < (int)CREW_MAX, "a locked directory must not hold up all workers");
+
 struct replay_frame *replay__frame_of(struct replay *r, pid_t pid)
 {
     for (size_t i = 0; i < CREW_MAX + CREW_LOST_MAX; i++)

@@ -405,14 +405,13 @@ int replay__plan(struct replay *r, struct replay_item *item, struct replay_frame
     return err;
 }
 
-/* Whether the next item of the directory can run as soon as this one is done, and is in no other
- * one. */
-static bool goes_on(struct replay *r, const struct replay_frame *f)
+/* Whether the next item of the directory is likely to run as soon as this one is done, and is in no
+ * other one. */
+static bool goes_on(const struct replay_frame *f)
 {
-    const struct replay_link *l = f->dir ? replay_queue_line(&r->queue, f->dir) : NULL;
-    const struct replay_item *next = l && l->next ? l->next->item : NULL;
+    const struct replay_item *next = f->dir == f->item->parent ? replay_queue_behind(f->item) : NULL;
 
-    return next && l->item == f->item && next->parent == f->dir && next->kind != REPLAY_RENAME && next->kind != REPLAY_EXCHANGE;
+    return next && next->parent == f->dir && next->kind != REPLAY_RENAME && next->kind != REPLAY_EXCHANGE;
 }
 
 /* Whether so many own commits are ready that this worker will get another one, which is likely to be
@@ -436,7 +435,7 @@ void replay__plan_series(struct replay *r, const struct replay_frame *f, struct 
     assert(order->len > sizeof o);
     memcpy(&o, order->data, sizeof o);
     o.same = f->dir && f->dir == *kept;
-    o.keep = goes_on(r, f) || own_commits_follow(r, f);
+    o.keep = goes_on(f) || own_commits_follow(r, f);
     *kept = o.keep ? f->dir : 0;
     memcpy(order->data, &o, sizeof o);
 }

@@ -1,6 +1,6 @@
 /* The queue of replay_queue.h. A hash table has a line for each node that an item touches or that a
- * local operation holds. Whenever the first item of a line may have changed, it is looked at
- * (look_key), and listed in `ready` if nothing else is in its way. */
+ * local operation holds. Whenever the first items of a line may have changed, they are looked at
+ * (look_key), and listed in `ready` if nothing else is in their way. */
 #include "fs/mount/inotify/replay_queue.h"
 
 #include <assert.h>
@@ -80,10 +80,37 @@ static void key_unused(struct replay_queue *q, struct replay_key *k)
     free(k);
 }
 
+/* Whether the link is that of a file's content in the line of its directory. A control file does
+ * not count, since its `rev` is not that of its change. */
+static bool is_content_in_directory(const struct replay_link *l)
+{
+    return l->item->kind == REPLAY_CONTENT && !l->item->row && l->key->node == l->item->parent;
+}
+
+/* The next link of the line, if its item may run beside that of `l`. Else NULL. */
+static struct replay_link *next_shared(const struct replay_link *l)
+{
+    struct replay_link *next = l->next;
+
+    if (!next || next->item->rev != l->item->rev)
+        return NULL;
+    return is_content_in_directory(l) && is_content_in_directory(next) ? next : NULL;
+}
+
+static bool counts_as_first(const struct replay_link *link)
+{
+    const struct replay_link *l = link->key->line;
+
+    for (int i = 0; l && i < REPLAY_SHARED_MAX; i++, l = next_shared(l))
+        if (l == link)
+            return true;
+    return false;
+}
+
 static bool may_run(const struct replay_item *item)
 {
     for (size_t i = 0; i < item->n_links; i++)
-        if (item->links[i].key->line != &item->links[i] || item->links[i].key->held)
+        if (!counts_as_first(&item->links[i]) || item->links[i].key->held)
             return false;
     return true;
 }
@@ -99,8 +126,10 @@ static void look(struct replay_queue *q, struct replay_item *item)
 
 static void look_key(struct replay_queue *q, struct replay_key *k)
 {
-    if (k->line && !k->held)
-        look(q, k->line->item);
+    const struct replay_link *l = k->held ? NULL : k->line;
+
+    for (int i = 0; l && i < REPLAY_SHARED_MAX; i++, l = next_shared(l))
+        look(q, l->item);
 }
 
 /* Whether the item takes a name away from the node. */
@@ -240,6 +269,17 @@ struct replay_link *replay_queue_last(struct replay_queue *q, uint64_t node)
     struct replay_key *k = q->n ? key_find(q, node) : NULL;
 
     return k && k->line ? k->line->prev : NULL;
+}
+
+const struct replay_item *replay_queue_behind(const struct replay_item *item)
+{
+    if (!item->parent || item->n_links == 0)
+        return NULL;
+    assert(item->links[0].key->node == item->parent);
+    for (const struct replay_link *l = item->links[0].next; l; l = l->next)
+        if (!l->item->running)
+            return l->item;
+    return NULL;
 }
 
 struct replay_link *replay_queue_ends(struct replay_queue *q, uint64_t node)

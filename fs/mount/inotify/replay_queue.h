@@ -4,6 +4,10 @@
  * replaced. Each node has a line of its items. An item may run when it is the first in all its
  * lines, so items with a node in common run in the order of their revisions, others in any order.
  *
+ * New contents of one revision became visible at once, so their order means nothing. If they follow
+ * each other in the line of their directory, the first REPLAY_SHARED_MAX of them all count as its
+ * first. None of them passes any other item, and no other item passes one of them.
+ *
  * A local operation that waits for its command has a directory or file locked in the kernel. A
  * worker of the replayer would wait for that lock. So the operation holds the node, and no item of
  * the node runs meanwhile. Operations that overlap, as closes do, have no such lock. So the end of
@@ -46,6 +50,7 @@ struct replay_link { /* an item's place in the line of one node */
 };
 
 enum { REPLAY_KEYS_MAX = 4 };
+enum { REPLAY_SHARED_MAX = 3 }; /* items of one directory that may run at once */
 struct replay_item {
     int64_t rev;
     int64_t applied_ns;       /* when the store had it */
@@ -108,6 +113,8 @@ void replay_queue_remove(struct replay_queue *q, struct replay_item *item);
 /* The first and the last link in the line of a node, or NULL. */
 struct replay_link *replay_queue_line(struct replay_queue *q, uint64_t node);
 struct replay_link *replay_queue_last(struct replay_queue *q, uint64_t node);
+/* The first item behind this one in the line of its `parent` that does not run, or NULL. */
+const struct replay_item *replay_queue_behind(const struct replay_item *item);
 /* The first item that takes a name away from the node, by a removal or a rename, or NULL. Others
  * follow by next_end. */
 struct replay_link *replay_queue_ends(struct replay_queue *q, uint64_t node);

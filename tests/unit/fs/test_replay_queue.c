@@ -52,6 +52,29 @@ static struct replay_item *rename_item(struct replay_queue *q, enum replay_kind 
     return item;
 }
 
+static struct replay_item *add_copy(struct replay_queue *q, struct replay_item from)
+{
+    struct replay_item *item = replay_item_new(&from, "name", 4, "", 0);
+
+    assert_non_null(item);
+    assert_int_equal(replay_queue_add(q, item), 0);
+    return item;
+}
+
+/* A new content in the directory 10. */
+static struct replay_item *content(struct replay_queue *q, int64_t rev, uint64_t ino)
+{
+    return add_copy(q, (struct replay_item){.kind = REPLAY_CONTENT, .rev = rev, .parent = 10, .ino = ino});
+}
+
+/* The item runs, and no other one until it is done. */
+static void expect_alone(struct replay_queue *q, struct replay_item *item)
+{
+    assert_ptr_equal(replay_queue_take(q), item);
+    assert_null(replay_queue_take(q));
+    replay_queue_remove(q, item);
+}
+
 /* ---- Success ------------------------------------------------------------------------------------------------------------------- */
 
 static void items_of_one_directory_run_in_order(void **state)
@@ -217,6 +240,101 @@ static void moves_of_directories_are_known(void **state)
     assert_int_equal(q->n_moves, 0);
 }
 
+static void a_few_contents_of_one_revision_run_together(void **state)
+{
+    struct replay_queue *q = *state;
+    struct replay_item *items[REPLAY_SHARED_MAX + 2], *elsewhere;
+
+    for (size_t i = 0; i < REPLAY_SHARED_MAX + 2; i++)
+        items[i] = content(q, 1, 100 + i);
+    elsewhere = add(q, 20, 2, 0, 0);
+    for (size_t i = 0; i < REPLAY_SHARED_MAX; i++)
+        assert_ptr_equal(replay_queue_take(q), items[i]);
+    expect_alone(q, elsewhere);
+    assert_ptr_equal(replay_queue_behind(items[0]), items[REPLAY_SHARED_MAX]);
+    replay_queue_remove(q, items[1]);
+    expect_alone(q, items[REPLAY_SHARED_MAX]);
+    expect_alone(q, items[REPLAY_SHARED_MAX + 1]);
+    assert_null(replay_queue_behind(items[0]));
+}
+
+static void a_later_revision_waits_for_all_contents_even_one_that_is_returned(void **state)
+{
+    struct replay_queue *q = *state;
+    struct replay_item *a = content(q, 1, 1), *b = content(q, 1, 2), *later = content(q, 2, 3);
+
+    assert_ptr_equal(replay_queue_take(q), a);
+    expect_alone(q, b);
+    assert_null(replay_queue_take(q));
+    replay_queue_return(q, a);
+    expect_alone(q, a);
+    expect_alone(q, later);
+}
+
+static void contents_keep_their_place_among_other_changes_of_their_revision(void **state)
+{
+    struct replay_queue *q = *state;
+
+    for (enum replay_kind kind = REPLAY_FILE; kind <= REPLAY_END; kind++) {
+        struct replay_item *before, *other, *after;
+
+        if (kind == REPLAY_CONTENT)
+            continue;
+        before = content(q, 1, 1);
+        other = add_copy(q, (struct replay_item){.kind = kind, .rev = 1, .parent = 10, .ino = 2});
+        after = content(q, 1, 3);
+        expect_alone(q, before);
+        expect_alone(q, other);
+        expect_alone(q, after);
+    }
+}
+
+static void contents_of_one_file_never_run_together(void **state)
+{
+    struct replay_queue *q = *state;
+    struct replay_item *a = content(q, 1, 1), *b = content(q, 1, 1);
+
+    expect_alone(q, a);
+    expect_alone(q, b);
+}
+
+static void control_files_run_in_order(void **state)
+{
+    struct replay_queue *q = *state;
+    struct replay_item lock = {.kind = REPLAY_CONTENT, .rev = 1, .parent = 10, .ino = 1, .row = "locks"};
+    struct replay_item *a = add_copy(q, lock), *b;
+
+    lock.ino = 2;
+    b = add_copy(q, lock);
+    expect_alone(q, a);
+    expect_alone(q, b);
+}
+
+static void a_held_directory_keeps_back_all_contents(void **state)
+{
+    struct replay_queue *q = *state;
+    struct replay_item *a = content(q, 1, 1), *b = content(q, 1, 2);
+
+    replay_queue_hold(q, 10);
+    assert_null(replay_queue_take(q));
+    replay_queue_let_go(q, 10);
+    assert_ptr_equal(replay_queue_take(q), a);
+    assert_ptr_equal(replay_queue_take(q), b);
+}
+
+static void a_held_file_keeps_back_later_revisions_but_not_its_own(void **state)
+{
+    struct replay_queue *q = *state;
+    struct replay_item *held = content(q, 1, 1), *b = content(q, 1, 2), *later = content(q, 2, 3);
+
+    replay_queue_hold(q, 1);
+    expect_alone(q, b);
+    assert_null(replay_queue_take(q));
+    replay_queue_let_go(q, 1);
+    expect_alone(q, held);
+    expect_alone(q, later);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -231,6 +349,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(what_takes_a_name_of_a_node_away_is_known, setup, teardown),
         cmocka_unit_test_setup_teardown(names_are_the_items_own, setup, teardown),
         cmocka_unit_test_setup_teardown(moves_of_directories_are_known, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_few_contents_of_one_revision_run_together, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_later_revision_waits_for_all_contents_even_one_that_is_returned, setup, teardown),
+        cmocka_unit_test_setup_teardown(contents_keep_their_place_among_other_changes_of_their_revision, setup, teardown),
+        cmocka_unit_test_setup_teardown(contents_of_one_file_never_run_together, setup, teardown),
+        cmocka_unit_test_setup_teardown(control_files_run_in_order, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_held_directory_keeps_back_all_contents, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_held_file_keeps_back_later_revisions_but_not_its_own, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
