@@ -20,6 +20,9 @@ target_link_libraries(treeload PRIVATE qfs_flags)
 add_executable(watch_lag watch_lag.c)
 target_link_libraries(watch_lag PRIVATE qfs_flags Threads::Threads)
 
+add_executable(burst burst.c measure.c)
+target_link_libraries(burst PRIVATE qfs_flags Threads::Threads)
+
 add_executable(etcdload etcd/etcdload.c etcd/grpc.c measure.c)
 target_link_libraries(etcdload PRIVATE qfs_store PkgConfig::NGHTTP2)
 

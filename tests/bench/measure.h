@@ -8,6 +8,8 @@
 enum { PER_OCTAVE = 64, BUCKETS = PER_OCTAVE * 40, VALUE_BYTES = 256, WARM_UP_MS = 200 };
 enum { PAUSE_SECONDS = 1 };        /* before each put of the cases `pause` and `pause6k` */
 enum { LARGE_VALUE_BYTES = 6000 }; /* of `pause6k`: more than a block of the log */
+enum { BURST_FILES = 1000 };       /* in one commit of burst.c, and of etcdload's case `burst` */
+enum { BURST_GAP_MS = 100 };       /* before the next one */
 
 struct times {
     uint64_t buckets[BUCKETS]; /* how many operations took that long, in steps of 1.6 % */

@@ -5,6 +5,7 @@
  *   pause6k the same with 6,000 bytes
  *   kept    as own, on a descriptor that stays open: pwrite, fdatasync
  *   get     open, read, close of a file DEPTH directories down, drawn from FILES
+ *   busy    the same of one file, which a further process overwrites all the time
  *   floor   append 256 bytes and fdatasync to a file (on the disk itself: what a commit cannot beat)
  *   create  each client creates files, all in one directory      unlink  ... and removes them
  *   txn     a transaction that overwrites -t FILES files of the directory k; DIR is the mount point
@@ -18,11 +19,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -133,6 +136,12 @@ static int op_get(struct load *l)
         return -1;
     n = read(fd, buf, sizeof buf);
     return close(fd) || n != VALUE_BYTES ? -1 : 0;
+}
+
+static int op_busy(struct load *l)
+{
+    l->files = 1;
+    return op_get(l);
 }
 
 static int op_create(struct load *l)
@@ -262,7 +271,7 @@ static const struct {
 } cases[] = {{"own", op_own},       {"kept", op_kept},     {"get", op_get}, {"floor", op_floor},
              {"create", op_create}, {"unlink", op_unlink}, {"txn", op_txn}, {"import", op_import},
              {"lock", op_lock},     {"lockc", op_lockc},   {"grant", op_grant}, {"renew", op_renew},
-             {"pause", op_pause},   {"pause6k", op_pause}};
+             {"pause", op_pause},   {"pause6k", op_pause}, {"busy", op_busy}};
 enum { N_CASES = sizeof cases / sizeof *cases };
 
 /* Files 0 to FILES - 1, each written once, by all clients together. */
@@ -316,6 +325,18 @@ static void client_main(struct load *l, int (*op)(struct load *l))
     _exit(0);
 }
 
+/* Starts the writer of the case `busy`, and adds its failures to `all`. It has a session of its own, so that it is a stranger to the readers. */
+static void start_busy_writer(struct load l, struct times *all)
+{
+    all->failed += op_own(&l) != 0;
+    if (fork() != 0)
+        return;
+    all->failed += setsid() < 0 || prctl(PR_SET_PDEATHSIG, SIGKILL);
+    for (l.seq = 1; shared->phase < 2; l.seq++)
+        all->failed += op_own(&l) != 0;
+    _exit(0);
+}
+
 /* ---- A run ---------------------------------------------------------------------------------------------------------------------- */
 
 static void run(const char *name, struct load *plan, int (*op)(struct load *l), double secs)
@@ -324,6 +345,8 @@ static void run(const char *name, struct load *plan, int (*op)(struct load *l), 
     struct cpu before, after;
     int64_t start, end;
 
+    if (op == op_busy)
+        start_busy_writer(*plan, all);
     for (int i = 0; i < plan->clients; i++) {
         if (fork() == 0) {
             struct load l = *plan;
@@ -379,7 +402,7 @@ int main(int argc, char **argv)
     if (!strcmp(which, "pause6k"))
         value_bytes = LARGE_VALUE_BYTES;
     if (optind + 1 != argc || (i == N_CASES && strcmp(which, "fill")) || plan.clients < 1 || plan.clients >= CLIENTS_MAX || plan.files < 1) {
-        fprintf(stderr, "usage: treeload own|pause|pause6k|kept|get|floor|create|unlink|txn|fill [-n CLIENTS] [-d SECONDS] [-k FILES] [-l DEPTH] [-t FILES] "
+        fprintf(stderr, "usage: treeload own|pause|pause6k|kept|get|busy|floor|create|unlink|txn|fill [-n CLIENTS] [-d SECONDS] [-k FILES] [-l DEPTH] [-t FILES] "
                         "[-N NAME] DIR\n");
         return 2;
     }

@@ -1,4 +1,4 @@
-"""Clusters of etcd and of quorumfs on one machine, with default settings but for the quota."""
+"""Clusters of etcd and of quorumfs on one machine, with default settings but for two limits."""
 
 import contextlib
 import http.client
@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, Callable, Optional
 
 QUOTA = 8 << 30
+TXN_OPERATIONS = 1000  # BURST_FILES of tests/bench/measure.h
 
 
 class Failure(Exception):
@@ -115,6 +116,7 @@ class Etcd(Cluster):
             "initial-advertise-peer-urls": peer,
             "initial-cluster": ",".join(f"m{i}=http://{self.peers[i]}" for i in self.members),
             "quota-backend-bytes": QUOTA,
+            "max-txn-ops": TXN_OPERATIONS,
             "logger": "zap",
             "log-level": "error",
         }

@@ -42,10 +42,11 @@ class Case:
     load: str  # arguments of etcdload
     rows: list[Row]
     members: int = 3
-    files: str = ""  # arguments of treeload, if quorumfs is used through the mount
+    files: str = ""  # arguments of `program`, if quorumfs is used through the mount
     directory: str = "written"  # of those files; no other member looks into this one
-    on_follower: bool = False  # the writers; reads and watches always go there
+    on_follower: bool = False  # the clients; watches always go there
     length: float = 1  # of a run, in units of --seconds
+    program: str = "treeload"
 
 
 def writing_cases(members: int) -> list[Case]:
@@ -65,14 +66,37 @@ def writing_cases(members: int) -> list[Case]:
     ]
 
 
+def busy_case(where: str) -> Case:
+    name, row = f"mount-busy-{where}", Row("a reader beside a busy writer, rate", "rate")
+    return Case(name, "busy", [row], 3, "busy", name, where == "follower")
+
+
+def burst_case(name: str, keys: int, files: str, goal: Optional[float] = None) -> Case:
+    first = Row(f"1,000 {files} in one commit, until the first event", "first")
+    rows = [first, Row("the same, until the last event", "p50", goal)]
+    load = f"burst -k {keys} -p /{name}{{turn}}/"
+    return Case(name, load, rows, files=files.split()[0], directory=".", length=2, program="burst")
+
+
+MOUNT_GET = Case("mount-get", "get", [Row("one reader, p50", "p50")], 3, "get", "read", True)
+COMMON_CASES = [
+    MOUNT_GET,
+    replace(MOUNT_GET, name="mount-get-leader", on_follower=False),
+    busy_case("leader"),
+    busy_case("follower"),
+    burst_case("mount-burst", 1000, "changed files", goal=3),
+    burst_case("mount-burst-new", 1000000, "new files"),
+]
+GET = Case("get", "get", [Row("one linearizable reader, p50", "p50", 0.2)], on_follower=True)
 FAST_CASES = [
-    Case("get", "get", [Row("one linearizable reader, p50", "p50", 0.2)]),
-    Case("get64", "get -n 64 -c 2", [Row("64 readers, rate", "rate", 4)]),
-    Case("mount-get", "get", [Row("one reader, p50", "p50")], files="get", directory="read"),
-    Case("range", "range", [Row("a range of 10,000 keys, p50", "p50", 0.8)]),
+    GET,
+    Case("get64", "get -n 64 -c 2", [Row("64 readers, rate", "rate", 4)], on_follower=True),
+    *COMMON_CASES,
+    Case("range", "range", [Row("a range of 10,000 keys, p50", "p50", 0.8)], on_follower=True),
     Case("watch", "watch -n 500 -c 500", [Row("a put until 500 watchers have it", "p50", 0.7)]),
     Case("keepalive", "keepalive -n 64 -c 2", [Row("keepalives of 64 clients, rate", "rate")]),
     *writing_cases(3),
+    Case("mount-put-follower", "put -k 1", [Row("one writer, p50", "p50")], 3, "own", "far", True),
     Case(
         "mount-put64-shared",
         "put -n 64 -c 64 -k 64",
@@ -120,7 +144,8 @@ def zone_cases(on_follower: bool) -> list[Case]:
 
 PROFILES = {
     "zones": [
-        *(case for case in FAST_CASES if case.name in ("get", "mount-get")),
+        GET,
+        *COMMON_CASES,
         *zone_cases(on_follower=False),
         *zone_cases(on_follower=True),
         Case("idle", "", [Row("written in an idle minute", "kib")]),
@@ -160,13 +185,15 @@ class Bench:
 
     def command(self, cluster: Cluster, case: Case, turn: int) -> list[str]:
         leader, follower = cluster.leader_and_follower()
-        member = follower if case.on_follower or case.load.startswith(("get", "range")) else leader
+        member = follower if case.on_follower else leader
         if type(cluster) is Mount:
             directory = cluster.mount(member) / case.directory.format(turn=turn)
             directory.mkdir(exist_ok=True)
-            program, words, target = "treeload", case.files.split(), str(directory)
+            program, words, target = case.program, case.files.split(), str(directory)
+            if program == "burst":
+                words += ["-w", str(cluster.mount(follower))]
         else:
-            words = [*case.load.split(), "-w", cluster.clients[follower]]
+            words = [*case.load.format(turn=turn).split(), "-w", cluster.clients[follower]]
             program, target = "etcdload", cluster.clients[member]
         seconds = str(self.options.seconds * case.length)
         return [str(self.options.build / "tests/bench" / program), *words, "-d", seconds, target]
@@ -182,7 +209,8 @@ class Bench:
             capture_output=True,
             text=True,
         )
-        figures: Figures = json.loads(output.stdout)
+        lines: list[Figures] = [json.loads(line) for line in output.stdout.splitlines()]
+        figures = {**lines[-1], "first": lines[0]["p50"]}  # a burst has a line for the first event
         if figures["failed"] or not figures["rate"]:
             raise Failure(f"{' '.join(command)}: operations failed, or none ended: {figures}")
         time.sleep(PAUSE_SECONDS)
@@ -302,7 +330,7 @@ def parse_options() -> argparse.Namespace:
         parser.error(f"there is no program {options.etcd!r}: install etcd-server, or give --etcd")
     if options.profile == "zones" and os.geteuid() != 0:
         parser.error("the profile `zones` needs root, for its disks and its network")
-    tools = [f"tests/bench/{name}" for name in ("etcdload", "treeload", "slownet")]
+    tools = [f"tests/bench/{name}" for name in ("etcdload", "treeload", "burst", "slownet")]
     for program in "fs/quorumfs", "testbin/slowdisk", *tools:
         if not (options.build / program).exists():
             parser.error(f"{options.build / program} is missing: build the preset `shipped`")

@@ -18,9 +18,12 @@ static const char USAGE[] =
     "  pause      one put at a time, each after a pause of a second\n"
     "  pause6k    the same with 6,000 bytes\n"
     "  get        reads one of the keys, linearizably\n"
+    "  busy       reads one key, which a further client overwrites all the time\n"
     "  range      reads all of them\n"
     "  keepalive  each client renews a lease of its own\n"
-    "  watch      one put, until all clients have it from their watches at -w ADDRESS";
+    "  watch      one put, until all clients have it from their watches at -w ADDRESS\n"
+    "  burst      a transaction of 1,000 puts, until a watch at -w ADDRESS has the first event,\n"
+    "             and in a second line the last; etcd needs --max-txn-ops for it";
 
 #define KV "/etcdserverpb.KV/"
 #define MS INT64_C(1000000)
@@ -48,6 +51,9 @@ static size_t value_bytes = VALUE_BYTES;
 static struct client clients[CLIENTS_MAX];
 static void (*make_request)(struct client *client, struct buf *request);
 static struct times times;
+static struct times first_times; /* of `burst`: until the first event */
+static int64_t first_ns;         /* when that came; 0: it has not */
+static int txn_puts = TXN_PUTS;
 static uint64_t n_puts;
 static int n_awaited; /* answers that `await` waits for */
 
@@ -77,7 +83,7 @@ static void make_txn(struct client *client, struct buf *request)
 {
     static struct buf put, step;
 
-    for (int i = 0; i < TXN_PUTS; i++) {
+    for (int i = 0; i < txn_puts; i++) {
         buf_clear(&put);
         buf_clear(&step);
         make_put(client, &put);
@@ -123,14 +129,28 @@ static void make_watch(struct client *client, struct buf *request)
     put_bytes(request, 1, create.data, create.len);
 }
 
-static void send_next(struct client *client)
+static void make_range_watch(struct client *client, struct buf *request)
+{
+    static struct buf create;
+
+    buf_clear(&create);
+    make_range(client, &create);
+    put_bytes(request, 1, create.data, create.len);
+}
+
+static void send_made(struct client *client, void (*make)(struct client *, struct buf *))
 {
     static struct buf request;
 
     buf_clear(&request);
-    make_request(client, &request);
+    make(client, &request);
     client->sent_ns = now_ns();
     grpc_send(&client->call, &request);
+}
+
+static void send_next(struct client *client)
+{
+    send_made(client, make_request);
 }
 
 /* ---- Answers ---- */
@@ -187,6 +207,22 @@ static void watched(struct call *call, struct message answer)
     count_down(call);
 }
 
+/* Counts each event as an answer, and so the news that the watch was created. */
+static void watched_burst(struct call *call, struct message answer)
+{
+    (void)call;
+    if (get_number(answer, 4))
+        die("the watch was cancelled");
+    if (!first_ns)
+        first_ns = now_ns();
+    n_awaited -= get_number(answer, 3) ? 1 : (int)count_fields(answer, 11);
+}
+
+static void put_again(struct call *call)
+{
+    send_made((struct client *)call, make_put);
+}
+
 /* ---- Runs ---- */
 
 static void connect_all(const char *address)
@@ -237,6 +273,21 @@ static void put_to_watchers(void)
     usleep(WATCH_GAP_MS * 1000);
 }
 
+static void burst_to_watcher(void)
+{
+    static struct client writer = {.call = {.path = KV "Txn", .ended = count_down}};
+
+    if (!writer.call.connection)
+        writer.call.connection = grpc_connect(options.address);
+    n_awaited = BURST_FILES + 1;
+    first_ns = 0;
+    send_made(&writer, make_txn);
+    await(PATIENCE_MS);
+    times_add(&times, now_ns() - writer.sent_ns, false);
+    times_add(&first_times, first_ns - writer.sent_ns, false);
+    usleep(BURST_GAP_MS * 1000);
+}
+
 static void put_after_pause(void)
 {
     sleep(PAUSE_SECONDS);
@@ -266,9 +317,13 @@ static void measure(const char *name, double seconds, void (*step)(void))
     const int64_t start = now_ns();
 
     times = (struct times){.warm_up = times.n};
+    first_times = (struct times){0};
     do
         step();
     while ((double)(now_ns() - start) < seconds * 1e9);
+    if (name && first_times.n)
+        print_result("first", options.clients, (double)(now_ns() - start) / 1e9, &first_times,
+                     before, cpu_now());
     if (name)
         print_result(name, options.clients, (double)(now_ns() - start) / 1e9, &times, before,
                      cpu_now());
@@ -297,23 +352,54 @@ static void start_watches(void)
     make_request = make_put;
 }
 
+static void start_burst_watch(void)
+{
+    if (options.clients != 1 || options.keys < BURST_FILES)
+        die("a burst needs one client, and at least %d keys", BURST_FILES);
+    txn_puts = BURST_FILES;
+    start_all((struct call){.path = "/etcdserverpb.Watch/Watch",
+                            .is_stream = true,
+                            .received = watched_burst},
+              make_range_watch);
+    await(PATIENCE_MS);
+}
+
+/* The readers begin when the key exists. */
+static void start_busy(struct call reading)
+{
+    static struct client writer = {.call = {.path = KV "Put", .ended = count_down}};
+
+    options.keys = 1;
+    writer.call.connection = grpc_connect(options.address);
+    n_awaited = 1;
+    put_again(&writer.call);
+    await(PATIENCE_MS);
+    writer.call.ended = put_again;
+    put_again(&writer.call);
+    start_all(reading, make_get);
+}
+
 static void run(const char *name)
 {
     const struct call reading = {.path = KV "Range", .received = check_keys, .ended = go_on};
-    const bool watches = !strcmp(name, "watch");
-    void (*step)(void) = watches ? put_to_watchers : turn;
+    const bool bursts = !strcmp(name, "burst"), watches = bursts || !strcmp(name, "watch");
+    void (*step)(void) = turn;
 
     connect_all(watches && options.watch_address ? options.watch_address : options.address);
     if (!strcmp(name, "fill")) {
         measure(name, 0, fill);
         return;
     }
+    if (watches)
+        step = bursts ? burst_to_watcher : put_to_watchers;
     if (!strcmp(name, "put"))
         start_all((struct call){.path = KV "Put", .ended = go_on}, make_put);
     else if (!strcmp(name, "txn"))
         start_all((struct call){.path = KV "Txn", .ended = go_on}, make_txn);
     else if (!strcmp(name, "get"))
         start_all(reading, make_get);
+    else if (!strcmp(name, "busy"))
+        start_busy(reading);
     else if (!strcmp(name, "range"))
         start_all(reading, make_range);
     else if (!strcmp(name, "keepalive"))
@@ -322,6 +408,8 @@ static void run(const char *name)
         step = put_after_pause;
     else if (!strcmp(name, "pause6k"))
         step = put_large_after_pause;
+    else if (bursts)
+        start_burst_watch();
     else if (watches)
         start_watches();
     else
