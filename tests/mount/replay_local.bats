@@ -49,6 +49,14 @@ END
     same events "$(cat "$S/events")" ""
 }
 
+@test "and they are still told when the file is deleted" {
+    put f old
+    flock 9 9>>f
+    record "$S/events" "$T/f"
+    rm f
+    sees $'. ATTRIB\n. DELETE_SELF'
+}
+
 @test "a lock waits for that size until the timeout, or until the member stops" {
     cd "$QFS_ROOT" && daemon_stop
     QUORUMFS_FAILPOINTS=replayer.call=hold:$S/hold daemon_start --timeout 5s # after twice that, the worker is replaced

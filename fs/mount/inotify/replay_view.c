@@ -177,6 +177,10 @@ static void reply_attr(fuse_req_t req, fuse_ino_t node)
 
 void replay_view_getattr(fuse_req_t req, fuse_ino_t node)
 {
+    struct replay_frame *f = frame_of(req);
+
+    if (f->kind == REPLAY_SIZE && node == f->ino)
+        f->done = true;
     reply_attr(req, node);
 }
 

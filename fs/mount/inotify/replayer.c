@@ -157,18 +157,33 @@ static int do_end(const struct places *p)
 
 /* The kernel drops an answer if the file has changed meanwhile. So the size of the answer is
  * compared with the one that the kernel has afterwards. */
-static int do_size(const struct places *p)
+static int take_size(int fd)
 {
     for (int i = 0; i < SIZE_TRIES; i++) {
         struct statx told, kept;
 
-        if (statx(p->dir, p->name, AT_STATX_FORCE_SYNC, STATX_SIZE, &told) ||
-            statx(p->dir, p->name, AT_STATX_DONT_SYNC, STATX_SIZE, &kept))
+        if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &told) ||
+            statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, &kept))
             return errno;
         if (told.stx_size == kept.stx_size)
             return 0;
     }
     return EAGAIN;
+}
+
+/* The last look takes the name away again. While the kernel has a second name for a file, a removal
+ * causes no IN_DELETE_SELF. */
+static int do_size(const struct places *p)
+{
+    const int fd = replayer_open(p->dir, p->name, O_PATH, 0);
+    int err;
+
+    if (fd < 0)
+        return errno;
+    err = take_size(fd);
+    close(fd);
+    look_at(p->dir, p->name);
+    return err;
 }
 
 static int do_calls(const struct places *p, const struct replayer_order *o)
