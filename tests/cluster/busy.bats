@@ -12,7 +12,7 @@ teardown() { leave_cluster_test; }
 busy() { within $((${QFS_BUSY_SECONDS:-0} + 120)) python3 -B "$BATS_TEST_DIRNAME/busy.py" "$1" "$M1/$T" "$M2/$T" "${@:2}"; }
 
 # bats test_tags=timed
-@test "a put that stands alone takes at most 16 requests" {
+@test "a put that stands alone takes at most 11 requests" {
     busy lone
 }
 

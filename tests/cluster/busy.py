@@ -75,17 +75,16 @@ def watching(directory: Path) -> Iterator[Watcher]:
 
 
 def lone(writer: Path, _other: Path, prefix: str = "f") -> None:
-    """A put that stands alone has few requests, with those for its second IN_MODIFY."""
+    """A put that stands alone has few requests, since a watcher that does not look costs none."""
     for n in range(10):
         put(writer / f"{prefix}{n}", "first")
     with watching(writer):
-        wait_until(lambda: metric(writer, "replayed_total") >= 10, "the first puts were not told")
         before = metric(writer, "requests_total")
         own = metric(writer, "requests_total") - before
         for n in range(10):
             put(writer / f"{prefix}{n}", "second")
         each = (metric(writer, "requests_total") - before - 2 * own) / 10
-    assert each <= 16, f"a lone put took {each} requests"
+    assert each <= 11, f"a lone put took {each} requests"
 
 
 def writers(n: int) -> concurrent.futures.Executor:

@@ -9,7 +9,7 @@ teardown_file() { cluster_file_end; }
 setup() { enter_cluster_test && mkdir "$M1/$T"; }
 teardown() { leave_cluster_test; }
 
-@test "a put that stands alone takes at most 16 requests, beside those for its directories" {
+@test "a put that stands alone takes at most 11 requests, beside those for its directories" {
     needs_failpoints
     within 120 python3 -B "$BATS_TEST_DIRNAME/busy.py" lone "$M1/$T" "$M2/$T" unread
 }

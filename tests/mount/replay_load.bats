@@ -178,9 +178,12 @@ nobody_has_open() { [ -z "$(find /proc/[0-9]*/fd -lname "*/$1" 2>/dev/null)" ]; 
 
 # write_and_queue FILE...: their events stay in the queue, as if their next commits were under way.
 write_and_queue() {
-    local file
     remote hold
-    for file; do echo v >"$T/$file"; done
+    python3 -c 'import os, sys
+for name in sys.argv[1:]:
+    with open(name, "wb", 0) as file, open(name):  # a reader, so that the commit is told again
+        file.write(b"v")
+        os.fsync(file.fileno())' "${@/#/$T/}"
     remote "$(printf 'lock %s\n' "$@")"
     remote go
     wait_until 20 is_queued $#
@@ -199,8 +202,8 @@ write_and_queue() {
     remote go
     own_told
     requests=$(($(metric requests_total) - before))
-    # An event takes 3 requests, and a walk 12 more.
-    ((requests < 6 * ${#files[@]})) || fail "$requests requests for ${#files[@]} events"
+    # An event takes 6 requests, and a walk 12 more.
+    ((requests < 9 * ${#files[@]})) || fail "$requests requests for ${#files[@]} events"
     recorded
     same "files with IN_MODIFY behind the close" "$(awk '$3 == "CLOSE_WRITE" { closed[$2] = 1 }
         $3 == "MODIFY" && closed[$2] { print $2 }' "$S/events" | sort -u | wc -l)" ${#files[@]}

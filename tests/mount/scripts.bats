@@ -13,12 +13,13 @@ teardown() {
     leave_test
 }
 
-@test "IN_MODIFY follows the commit" {
+@test "IN_MODIFY follows the commit if a program has read the old content" {
     put f old
     watch "$S/events" -m -e modify,close_write,create --format '%e %f' .
     actor_start A
     A open 3 f wt
     A write 3 new
+    others_see f old
     mkdir before
     A close 3
     wait_until 10 bash -c 'sed -n "/before/,\$p" "$0" | grep -q MODIFY' "$S/events"
