@@ -32,7 +32,7 @@ enum replay_kind {
     REPLAY_RENAME,
     REPLAY_EXCHANGE,
     REPLAY_ATTRIB,
-    REPLAY_MODIFY,   /* a close has committed: the kernel tells of the close, and told of the writes too early */
+    REPLAY_MODIFY,   /* a close waits for it: the kernel told of the writes too early, and will tell of the close */
     REPLAY_END,      /* a rename has replaced the file, and the kernel still counts its link */
     REPLAY_SIZE,     /* never in the queue: replay_size.c */
     REPLAY_TOUCH,    /* only in a plan: the time of a file was set */
