@@ -64,7 +64,7 @@ RISKS = (
     "cluster/(linear|serializable|leases|locks|resume)-timed",
     "cluster/lockstorm",
     "fault/gray",
-    "services/patch_day-timed",
+    "services/(patch_day-timed|path_units|watch_suites)",
     "jobs/(events|pairs)",
 )
 

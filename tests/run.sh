@@ -206,6 +206,7 @@ hunt() {
     for preset in $presets; do build "$preset"; done
     build_releases "${releases_of_ci[@]}" "${releases_of_hunt[@]}"
     tests/kubernetes/image.sh prepare
+    tests/lib/unpacked.sh fsnotify watchdog >/dev/null
     tests/services/container.sh archive >/dev/null
     exec tests/hunt.py run "$build" "$jobs" "$1"
 }
@@ -214,6 +215,7 @@ hunt_once() {
     prepare
     build dev
     build_releases "${releases_of_ci[@]}" "${releases_of_hunt[@]}"
+    tests/lib/unpacked.sh fsnotify watchdog >/dev/null
     tests/services/container.sh archive >/dev/null
     exec tests/hunt.py once "$build" "$jobs"
 }
