@@ -82,6 +82,7 @@ on_each() {
     on_each : 'echo v > f'
     on_each 'echo old > f' 'echo v > f' f
     on_each 'echo old > f' 'echo v >> f' f
+    on_each 'touch f' ': > f' f
     on_each 'echo old > f' 'rm f' f
     on_each : 'echo a > d/f; echo b > d/f; rm d/f'
 }

@@ -30,7 +30,7 @@ metric() { sed -n "s/^quorumfs_$1 //p" "$MNT/.quorum/metrics"; }
 
 record() { # record OUT WATCHED...: until `recorded`
     rm -f "$1.ready"
-    own_told # the commits of the test's setup
+    own_told || return 1 # the commits of the test's setup
     events "$@" 3>&- 5<&- &
     recorder=$!
     wait_until 10 test -e "$1.ready"
