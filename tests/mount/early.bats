@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Programs that look at a file before its commit. They wait briefly, and a commit that they have
 # missed all the same is told again. A file in $QFS_ROOT switches each failpoint on.
+# shellcheck disable=SC2016,SC2030,SC2031 # inner shells expand these; each case has its own `started`
 load ../lib/harness
 load ../lib/linger
 load ../lib/replay
@@ -12,6 +13,7 @@ setup_file() {
     points=fs.replay.long=while:$QFS_ROOT/patient,fs.early.long=while:$QFS_ROOT/long
     points+=,replica.store=hold:$QFS_ROOT/hold,replayer.call=hold:$QFS_ROOT/slow
     points+=,fs.shared=while:$QFS_ROOT/offline,fs.barrier.fail=while:$QFS_ROOT/offline
+    points+=,fs.commit.fail=while:$QFS_ROOT/fail
     export QFS_TEST_FAILPOINTS=$points${QFS_TEST_FAILPOINTS:+,$QFS_TEST_FAILPOINTS}
     export QUORUMFS_TEST_INJECT=$QFS_ROOT/inject
     daemon_start
@@ -28,7 +30,7 @@ setup() {
 
 teardown() {
     kill "${started[@]}" 2>/dev/null || true
-    switch_off patient long hold slow offline
+    switch_off patient long hold slow offline fail
     daemon_alive || back
     leave_test
 }
@@ -36,7 +38,8 @@ teardown() {
 switch_on() { (cd "$QFS_ROOT" && touch "$@"); }
 switch_off() { (cd "$QFS_ROOT" && rm -f "$@"); }
 
-begin_overwrite() { put "$F" old && A open 3 "$F" wt && A write 3 new; }
+# It is a new file each time, since a close does not wait if it follows another one closely.
+begin_overwrite() { rm -f "$F" && put "$F" old && A open 3 "$F" wt && A write 3 new; }
 begin_new_file() { A open 3 "$F" wct && A write 3 new; }
 close_gives() { record "$S/events" "$T" && A close 3 && own_told && sees "$1"; }
 readonly TOLD_AGAIN=$'f MODIFY\nf CLOSE_WRITE'
@@ -87,8 +90,12 @@ hold_close() {
     A open 3 "$F" wt
     A write 3 new
     close_gives "$TOLD_AGAIN"
+    B close 4
+    rm "$F"
+    put "$F" old
+    B open 4 "$F" r
     A open 3 "$F" wt
-    A write 3 newer
+    A write 3 new
     B pread 4 0 99
     B close 4
     close_gives "$TOLD_AGAIN"
@@ -118,10 +125,10 @@ hold_close() {
     close_gives $'f CREATE\n'"$TOLD_AGAIN"
 }
 
-@test "so does an empty file, which gets no IN_MODIFY" {
+@test "so does an empty file" {
     A open 3 "$F" wc
     B fails ENOENT stat "$F"
-    close_gives $'f CREATE\nf CLOSE_WRITE'
+    close_gives $'f CREATE\n'"$TOLD_AGAIN"
 }
 
 @test "so does one that another member has made meanwhile" {
@@ -159,6 +166,34 @@ hold_close() {
 
 # ---- IN_CLOSE_WRITE ----
 
+@test "a watcher with IN_EXCL_UNLINK hears of each commit of a file whose name was missed" {
+    within 60 python3 - "$T" <<'END'
+import ctypes, os, subprocess, sys
+folder, IN_CLOSE_WRITE, IN_EXCL_UNLINK = sys.argv[1], 0x8, 0x4000000
+libc = ctypes.CDLL(None)
+events = libc.inotify_init()
+assert libc.inotify_add_watch(events, folder.encode(), IN_CLOSE_WRITE | IN_EXCL_UNLINK) > 0
+for name, commits in ("closed", [os.close]), ("synced", [os.fsync, os.close]):
+    fd = os.open(f"{folder}/{name}", os.O_WRONLY | os.O_CREAT)
+    subprocess.run(["ls", folder], check=True, start_new_session=True)
+    for commit in commits:
+        os.write(fd, b"more")
+        commit(fd)
+        assert name.encode() in os.read(events, 4096)
+END
+}
+
+@test "a commit for which no close waits is followed by IN_CLOSE_WRITE" {
+    put "$F" old
+    A open 3 "$F" wt
+    actor_fork A C
+    A close 3
+    C write 3 new
+    watch "$S/seen" -m -e modify,close_write --format %e "$T"
+    actor_signal C KILL
+    becomes events 'CLOSE_WRITE,CLOSE MODIFY CLOSE_WRITE,CLOSE' paste -sd ' ' "$S/seen"
+}
+
 @test "a close does not wait long for the replayer, and IN_CLOSE_WRITE still comes last" {
     begin_overwrite
     B stat "$F"
@@ -169,6 +204,19 @@ hold_close() {
     switch_off slow
     own_told
     sees $'f CLOSE_WRITE\n'"$TOLD_AGAIN"
+}
+
+@test "a slow replayer does not hold up each close of a busy file" {
+    local before
+    put "$F" old
+    B open 4 "$F" r
+    switch_on slow
+    before=$SECONDS
+    within 200 python3 -c 'import sys
+for n in range(20):
+    with open(sys.argv[1], "w") as file:
+        file.write(str(n))' "$F"
+    ((SECONDS - before < 60)) || fail "most of 20 closes have waited for 5 s"
 }
 
 @test "an fsync that is followed by its close gives no further event" {
@@ -206,6 +254,49 @@ hold_close() {
     same 'finished files' "$(awk '{ last[$1] = $2 } END {
         for (name in last) n += name ~ /^(copied|echoed)/ && last[name] != "MODIFY"
         print n }' "$S/seen")" 20
+}
+
+# ---- A commit that only sets the time ----
+
+# close_behind_remote_put: another member's content is ordered before the close, but not yet applied.
+close_behind_remote_put() {
+    switch_on hold
+    remote 'put f theirs' 3>&- &
+    started+=($!)
+    wait_until 10 command_waits
+    actor_begin A close 3
+    becomes 'waiting commands' 2 metric commands_waiting
+    switch_off hold
+    actor_end A
+    holds "$F" theirs
+}
+
+@test "it does not erase a content that is on its way, also under a lock or in a lease's keys" {
+    local lease=$MNT/.quorum/leases/early
+    touch "$F"
+    A open 4 "$F" r
+    A flock 4 s
+    A open 3 "$F" wt
+    close_behind_remote_put
+    A close 4
+    mkdir "$lease"
+    echo 3600 >"$lease/ttl"
+    : >"$lease/keys/${F#"$MNT/"}"
+    A open 3 "$lease/keys/${F#"$MNT/"}" wt
+    close_behind_remote_put
+    rmdir "$lease"
+}
+
+@test "its failure is reported, and stops no append" {
+    touch "$F"
+    allow_log 'commit of .* failed'
+    A open 3 "$F" wt
+    switch_on fail
+    A fails ETIMEDOUT close 3
+    switch_off fail
+    A open 3 "$F" wa
+    A write 3 line
+    A close 3
 }
 
 # ---- Looks that wait ----

@@ -124,3 +124,18 @@ renews() { age f && expect_revisions 1 "$1" && is_renewed f && holds f ''; }
     is_renewed key
     rmdir "$lease"
 }
+
+@test "but the close does not take the key back from another lease" {
+    needs_quorumfs
+    local leases=$MNT/.quorum/leases key=${T#"$MNT/"}/key
+    mkdir "$leases"/{first,second}
+    echo 3600 | tee "$leases"/{first,second}/ttl
+    : >"$leases/first/keys/$key"
+    actor_start A setsid
+    A open 3 "$leases/first/keys/$key" wt
+    : >"$leases/second/keys/$key"
+    rmdir "$leases/first"
+    A close 3
+    same lease "$(fact key lease)" second
+    rmdir "$leases/second"
+}

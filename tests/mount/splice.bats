@@ -84,6 +84,8 @@ END
         printf %s $new | dd of=f bs=1 seek=4 conv=notrunc status=none
         same again "$(A pread 3 4 2 && said)" $new
     done
+    put f replaced
+    same start "$(A pread 3 0 99 && said)" replaced
     put f 'a longer content'
     A open 4 copy wc
     A seek 3 9

@@ -113,13 +113,17 @@ int locked_catch_up(struct handle *h)
                : 0;
 }
 
-/* A read at the start needs no catching up: the cursor then moves by itself, or has the version
- * whose size a stat has just told. */
+/* A read at the start is left to the cursor, which knows whether a stat has just chosen its
+ * version. After any other read, it has to begin anew. */
 int locked_before_read(struct handle *h, off_t off)
 {
-    if (off == 0 || !holder_is_shared_reader(h) || pinned_continues(&h->cursor.pinned, off))
+    int err;
+
+    if (off == 0 || !holder_is_shared_reader(h))
         return 0;
-    return cursor_catch_up(h);
+    err = pinned_continues(&h->cursor.pinned, off) ? 0 : cursor_catch_up(h);
+    h->cursor.began = true;
+    return err;
 }
 
 /* ---- What comes before a request ---- */

@@ -16,27 +16,23 @@ void notify_begin(struct notify *n, struct handle *h, const struct commit_call *
 }
 
 /* Whether the kernel's own events may not have reached the watchers of the file. That is so if it
- * knows the file by another name or number than they do, or if the call has not returned success.
- */
+ * knows the file by another name or number than they do, if the call has not returned success, or
+ * if it has sent IN_CLOSE_WRITE before the commit. */
 static bool lacks_events(const struct notify *n)
 {
-    const struct inode *in = n->h->in;
+    const struct handle *h = n->h;
 
-    return n->has_pages || n->owes_answer || n->is_redirected || n->h->moved ||
-           inode_has_alias(in) || in->next_alias;
+    return n->has_pages || n->owes_answer || n->is_redirected || h->moved || h->released ||
+           inode_has_alias(h->in) || h->in->next_alias;
 }
 
-/* Whether a watcher may be left with the old content, size or time. */
-static bool needs_modify(const struct notify *n, bool is_name_missed)
+/* Whether a watcher may be left without the name, or with the old content, size or time. */
+static bool is_told_again(const struct notify *n, bool is_name_missed)
 {
-    if (lacks_events(n))
-        return true;
-    if (!n->written_ns)
-        return false;
-    if (is_name_missed)
+    if (is_name_missed || lacks_events(n))
         return true;
     /* The IN_MODIFY of a write with O_SYNC comes after its commit. */
-    return n->kind != COMMIT_WRITE && early_was_looked_at(n->h, n->written_ns);
+    return n->written_ns && n->kind != COMMIT_WRITE && early_was_looked_at(n->h, n->written_ns);
 }
 
 /* An fsync cannot wait, since the kernel has locked the file and the replayer needs that lock.
@@ -49,7 +45,7 @@ bool notify_keeps_answer(struct notify *n, fuse_req_t req)
     n->owes_answer = false;
     if (n->kind != COMMIT_CLOSE || n->h->moved || in->lease)
         return false;
-    if (is_name_missed || needs_modify(n, false))
+    if (is_told_again(n, is_name_missed))
         n->close = req;
     return n->close != NULL;
 }
@@ -73,7 +69,7 @@ void notify_end(const struct notify *n, int64_t rev)
         return;
     }
     commit.file = h->released ? 0 : (uint64_t)(uintptr_t)h;
-    commit.needs_modify = needs_modify(n, is_name_missed);
+    commit.is_told_again = is_told_again(n, is_name_missed);
     if (is_name_missed) {
         commit.parent = n->parent;
         commit.missed_name = n->missed_name;

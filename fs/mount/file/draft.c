@@ -48,6 +48,7 @@ void draft_check(const struct handle *h)
     invariant(has_edits || (d->state == DRAFT_LOST) == (d->error != 0));
     invariant(has_edits || !(d->wrote || d->replaced));
     invariant(!d->is_told || d->error);
+    invariant(!d->only_time || d->state == DRAFT_TRUNCATED);
     invariant(!d->owes_time || !(has_edits || d->error));
     invariant(h->writable || !(draft_is_pending(d) || d->rights.valid));
     invariant((d->counted > 0) == draft_is_dirty(d));
@@ -122,7 +123,7 @@ static void stamp(struct handle *h)
 static void end_edit(struct handle *h, int64_t size)
 {
     h->size = size;
-    h->draft.replaced = h->draft.owes_time = false;
+    h->draft.replaced = h->draft.owes_time = h->draft.only_time = false;
 }
 
 void draft_written_by(struct handle *h, uid_t uid)
@@ -205,10 +206,10 @@ void draft_prime(struct handle *h, bool is_primed)
     become(h, is_primed ? DRAFT_PRIMED : DRAFT_EMPTY);
 }
 
-static bool has_other_edits(const struct handle *h)
+static bool has_pending_draft(const struct inode *in)
 {
-    for (const struct handle *o = handle_first(h->in); o; o = handle_next(o))
-        if (o->draft.in_flight || (o != h && draft_is_dirty(&o->draft)))
+    for (const struct handle *o = handle_first(in); o; o = handle_next(o))
+        if (draft_is_pending(&o->draft))
             return true;
     return false;
 }
@@ -221,15 +222,17 @@ static int truncate_if_empty(struct handle *h)
 
     if (h->fs->stage == FS_STOPPED)
         return QE_SHUTDOWN;
-    if (creation_is_private(h->fs, h->in) || has_other_edits(h))
+    if (creation_is_private(h->fs, h->in) || has_pending_draft(h->in))
         return 0;
     err = store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr);
     if (err || attr.size > 0)
         return err == QE_NOENT ? 0 : err;
     err = draft_open_trunc(h, attr.version);
-    if (!err)
-        h->draft.written_ns = h->opened_ns; /* that is when the kernel sent IN_MODIFY */
-    return err;
+    if (err)
+        return err;
+    h->draft.only_time = true;
+    h->draft.written_ns = h->opened_ns; /* that is when the kernel sent IN_MODIFY */
+    return 0;
 }
 
 void draft_renew_time(struct handle *h)
@@ -344,7 +347,7 @@ static void take_edits(struct handle *h, struct edits *out)
     assert(!out->n);
     *out = d->edits;
     d->edits = (struct edits){0};
-    d->is_due = d->wrote = d->lent = d->kills_priv = d->replaced = false;
+    d->is_due = d->wrote = d->lent = d->kills_priv = d->replaced = d->only_time = false;
     become(h, d->error ? DRAFT_LOST : d->state == DRAFT_PRIMED ? DRAFT_PRIMED : DRAFT_EMPTY);
 }
 

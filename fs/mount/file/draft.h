@@ -44,6 +44,7 @@ struct draft {
     struct edits edits;
     bool is_due;           /* it comes without edits, too: it makes or attaches the file */
     bool owes_time;        /* O_TRUNC has found the file empty, and is still to set its time */
+    bool only_time;        /* TRUNCATED: it has become so just to set that time */
     int64_t found_version; /* TRUNCATED: what O_TRUNC found */
     struct rights rights;
     int64_t mtime_ns;  /* of the last write, by the wall clock; or what utimens has set since */

@@ -14,7 +14,7 @@ void early_note_look(struct inode *in)
 static bool has_only_truncated(const struct inode *in, pid_t tid)
 {
     for (const struct handle *h = in->handles; h; h = h->next)
-        if (h->draft.owes_time && h->tid == tid)
+        if (h->draft.owes_time && tid > 0 && h->tid == tid)
             return true;
     return false;
 }

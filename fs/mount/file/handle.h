@@ -27,7 +27,7 @@ struct handle {
     uid_t uid;
     int64_t opened_ns;
     uint64_t number; /* st_ino, which stays the same while the file is open: handle_number */
-    bool moved; /* the file was renamed since: the kernel may report the close by the old name */
+    bool moved;      /* the kernel may report its events by an old or a dropped name */
     struct key_name *key_name; /* owned; of a writer in leases/NAME/keys, else NULL */
 
     struct cursor cursor;

@@ -154,6 +154,8 @@ static uint32_t calls_that_fail(const struct handle *h, struct loss_of what, boo
     const bool is_database = h->readable && !what.was_sent && !what.is_new_content && !is_empty;
     uint32_t calls = what.fsync_knows || is_database ? 0 : LOSS_FSYNC;
 
+    if (what.only_time)
+        return calls;
     if (what.is_new_content || is_empty)
         calls |= LOSS_RENAME;
     if (what.is_new_content || (is_empty && !h->append))

@@ -26,6 +26,7 @@ enum { LOSSES_MAX = 1000 }; /* then old marks end; the log has them */
 struct loss_of {
     int err;
     bool is_new_content; /* the writes began with a truncation to 0 */
+    bool only_time;      /* nothing was written, and the file is as empty as it was meant to be */
     bool was_sent;       /* in a commit that has failed; else they were dropped */
     bool fsync_knows;    /* an fsync, or a write with O_SYNC, has returned the error */
     uint64_t name; /* of a file that was in the making under the last daemon: name_hash; or 0 */
@@ -39,7 +40,7 @@ void loss_note_key(struct fs *fs, const struct note *n);
  * unless it only appends. */
 void loss_committed(const struct handle *h, uint64_t ino, bool is_new_content);
 /* The open(2) of `h` has found the file empty, and has O_TRUNC. For its own script that is a new
- * content, although no commit follows. */
+ * content, even if no commit follows. */
 void loss_emptied(const struct handle *h);
 
 /* The errno that a call on the file `ino` has to return, or 0. */

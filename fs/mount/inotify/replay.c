@@ -233,7 +233,7 @@ static void add_end(struct replay *r, const struct replay_mail *deleted)
         add(r, &item, r->no_name, strlen(r->no_name), "", 0);
 }
 
-static void note_moved(struct replay *r, uint64_t ino)
+void replay__note_moved(struct replay *r, uint64_t ino)
 {
     const struct inode *in = inode_find(r->fs, ino);
 
@@ -248,18 +248,13 @@ static struct replay_mail *take_one(struct replay *r, struct replay_mail *m)
     struct replay_item item = {.rev = m->rev, .applied_ns = m->applied_ns, .ino = m->ino, .parent = m->parent, .old_parent = m->old_parent};
 
     if (m->op == STORE_EV_RENAME || is_replaced(m, next))
-        note_moved(r, m->op == STORE_EV_RENAME ? m->ino : next->ino);
+        replay__note_moved(r, m->op == STORE_EV_RENAME ? m->ino : next->ino);
     if (told_names(m))
         take_local(r, m);
     if (m->state == MAIL_ANNOUNCED && is_replaced(m, next))
         add_end(r, m);
-    if (m->state == MAIL_ANNOUNCED || m->name_only)
+    if (m->state == MAIL_ANNOUNCED || m->state == MAIL_SILENT || m->name_only)
         return m;
-    if (m->state == MAIL_SILENT) {
-        if (m->op == STORE_EV_PUT)
-            replay__own_add(r, m->ino, m->parent, m->rev, m->applied_ns);
-        return m;
-    }
     item.kind = kind_of(m);
     if (is_replaced(m, next)) {
         item.kind = REPLAY_RENAME;

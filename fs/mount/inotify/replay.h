@@ -73,8 +73,8 @@ struct replay_commit {
     uint64_t file; /* any number that names the open file; 0: that has been released */
     uint64_t ino;
     int64_t rev;
-    bool needs_modify;       /* it gets another IN_MODIFY */
-    const char *missed_name; /* this name in `parent` gets another IN_CREATE; or NULL */
+    bool is_told_again;      /* it gets another IN_MODIFY */
+    const char *missed_name; /* then this name in `parent` gets another IN_CREATE before; or NULL */
     uint64_t parent;
     fuse_req_t close;        /* is answered with success after these events; or NULL */
 };

@@ -185,7 +185,6 @@ void replay_changed(struct fs *fs, const struct store_change *changes, size_t n)
 static enum replay_mail_state state_of(enum pending_news news)
 {
     switch (news) {
-    case PENDING_COMMIT:
     case PENDING_ANNOUNCED: return MAIL_ANNOUNCED;
     case PENDING_SILENT: return MAIL_SILENT;
     case PENDING_ORPHAN: return MAIL_ORPHAN;
@@ -205,7 +204,7 @@ void replay_answered(struct fs *fs, int64_t rev, enum pending_news news)
         if (m->rev == rev && m->state == MAIL_OPEN) {
             m->state = state_of(news);
             any = true;
-            wake = wake || m->state != MAIL_ANNOUNCED || m->op == STORE_EV_DELETE;
+            wake = wake || (m->state != MAIL_ANNOUNCED && m->state != MAIL_SILENT) || m->op == STORE_EV_DELETE;
         }
     }
     while (r->open && r->open->state != MAIL_OPEN)

@@ -1,12 +1,12 @@
 /* Events for commits of this mount, besides those of the kernel. commit/notify.h decides which
- * commits need another IN_MODIFY. This file causes it, and sees to it that IN_CLOSE_WRITE follows
+ * commits are told again. This file causes those events, and sees to it that IN_CLOSE_WRITE follows
  * each commit.
  *
- * - A close waits until its IN_MODIFY has been told. The kernel's IN_CLOSE_WRITE then comes last.
- * - Other commits that need IN_MODIFY get both events. They wait in `silent`, one for each file, so
- *   that a busy writer causes few calls of the replayer.
+ * - A close waits until its events have been told. The kernel's IN_CLOSE_WRITE then comes last.
+ * - Other commits that are told again get IN_MODIFY and IN_CLOSE_WRITE. They wait in `silent`, one
+ *   for each file, so that a busy writer causes few calls of the replayer.
  * - A file that is closed again and again goes that way too, and waits until it is quiet. Until
- * then the kernel's IN_MODIFY for each write also follows the commit before it.
+ *   then the kernel's IN_MODIFY for each write also follows the commit before it.
  * - The kernel sends IN_CLOSE_WRITE only when the open file ends. A commit waits for that in
  *   `closing`. If the open file lives on, after an fsync or in a child, it goes to `silent`. */
 #include <assert.h>
@@ -31,8 +31,7 @@ enum {
 
 /* ---- Commits that get IN_MODIFY and IN_CLOSE_WRITE ---- */
 
-void replay__own_add(struct replay *r, uint64_t ino, uint64_t parent, int64_t rev,
-                     int64_t applied_ns)
+static void add_silent(struct replay *r, uint64_t ino, int64_t rev, int64_t applied_ns)
 {
     struct replay_silent *s;
 
@@ -47,7 +46,7 @@ void replay__own_add(struct replay *r, uint64_t ino, uint64_t parent, int64_t re
         r->stats.failed++;
         return;
     }
-    *s = (struct replay_silent){.ino = ino, .rev = rev, .applied_ns = applied_ns, .parent = parent};
+    *s = (struct replay_silent){.ino = ino, .rev = rev, .applied_ns = applied_ns};
     HASH_ADD(hh, r->silent, ino, sizeof s->ino, s);
     if (!s->hh.tbl) {
         free(s);
@@ -81,7 +80,7 @@ static void tell_one(struct replay *r, struct replay_silent *s)
                                      .rev = s->rev,
                                      .applied_ns = s->applied_ns,
                                      .ino = s->ino,
-                                     .parent = s->parent ? s->parent : parent_of(r, s->ino)};
+                                     .parent = parent_of(r, s->ino)};
 
     HASH_DEL(r->silent, s);
     replay__add(r, &item, "", 0, "", 0);
@@ -134,7 +133,7 @@ static void await_release(struct replay *r, const struct replay_commit *commit, 
     if (c && c->hh.tbl)
         return;
     free(c); /* memory is short, so it cannot wait for the release */
-    replay__own_add(r, commit->ino, 0, commit->rev, now_ns);
+    add_silent(r, commit->ino, commit->rev, now_ns);
 }
 
 static void end_closing(struct replay *r, struct replay_closing *c)
@@ -160,7 +159,7 @@ static void tell_closing(struct replay *r, int64_t now_ns)
     struct replay_closing *c;
 
     while ((c = r->closing) && closing_left_ns(c, now_ns) <= 0) {
-        replay__own_add(r, c->ino, 0, c->rev, now_ns);
+        add_silent(r, c->ino, c->rev, now_ns);
         end_closing(r, c);
     }
 }
@@ -194,12 +193,15 @@ static void answer_close(struct fs *fs, fuse_req_t req, int err, int64_t rev, ui
                          void *data)
 {
     struct waiting_close *w = data;
+    struct inode *in = inode_find(fs, w->ino);
 
     (void)err, (void)rev, (void)ino;
+    if (in) /* or a slow replayer would keep the closes so far apart that each one waits */
+        in->closed_ns = clock_boottime_ns();
     if (req)
         fuse_reply_err(req, 0);
     if (fs->replay->running && !is_told(fs->replay, w))
-        replay__own_add(fs->replay, w->ino, 0, w->rev, clock_boottime_ns());
+        add_silent(fs->replay, w->ino, w->rev, clock_boottime_ns());
     free(w);
 }
 
@@ -215,20 +217,24 @@ static bool is_closed_often(struct fs *fs, uint64_t ino, int64_t now_ns)
     return in->is_closed_often;
 }
 
-/* Tells IN_MODIFY, and answers the close after that. False: the close does not wait. */
+/* Tells IN_MODIFY, and answers the close after that. False: the close does not wait.
+ *
+ * A missed name gets IN_CLOSE_WRITE too. The kernel has dropped the name of the writer's open file,
+ * so it keeps its own from watchers with IN_EXCL_UNLINK. */
 static bool tell_before_close(struct replay *r, const struct replay_commit *commit, int64_t now_ns)
 {
-    struct replay_item item = {
-        .kind = REPLAY_MODIFY, .rev = commit->rev, .applied_ns = now_ns, .ino = commit->ino};
+    const struct replay_item item = {.kind = commit->missed_name ? REPLAY_CONTENT : REPLAY_MODIFY,
+                                     .rev = commit->rev,
+                                     .applied_ns = now_ns,
+                                     .ino = commit->ino,
+                                     .parent = parent_of(r, commit->ino)};
     struct waiting_close *w =
         is_closed_often(r->fs, commit->ino, now_ns) ? NULL : malloc(sizeof *w);
 
     if (!w)
         return false;
     *w = (struct waiting_close){commit->ino, commit->rev};
-    item.parent = parent_of(r, commit->ino);
-    if (commit->needs_modify)
-        replay__add(r, &item, "", 0, "", 0);
+    replay__add(r, &item, "", 0, "", 0);
     until_wait(commit->close, &(struct until_call){.end_ns = close_end_ns,
                                                    .settle = answer_close,
                                                    .data = w,
@@ -266,19 +272,18 @@ static void tell_again(struct replay *r, const struct replay_commit *commit, int
     if (commit->close)
         fuse_reply_err(commit->close, 0);
     end_closing(r, closing_of(r, commit->file));
-    replay__own_add(r, commit->ino, 0, commit->rev, now_ns);
+    add_silent(r, commit->ino, commit->rev, now_ns);
 }
 
 void replay_committed(struct fs *fs, const struct replay_commit *commit)
 {
     struct replay *r = fs->replay;
-    const bool is_missed = commit->needs_modify || commit->missed_name;
 
-    assert(!commit->close || is_missed);
+    assert(commit->is_told_again || !(commit->close || commit->missed_name));
     if (!r->running || fs->stage != FS_SERVING || fs->opt->no_inotify) {
         if (commit->close)
             fuse_reply_err(commit->close, 0);
-    } else if (is_missed) {
+    } else if (commit->is_told_again) {
         tell_again(r, commit, clock_boottime_ns());
         replay__dispatch(r);
     } else if (commit->file) {

@@ -43,8 +43,6 @@ struct replay_frame *replay__frame_of(struct replay *r, pid_t pid); /* NULL: not
 
 /* ---- Own commits ---- */
 
-/* Notes a commit that is to get IN_MODIFY and IN_CLOSE_WRITE. */
-void replay__own_add(struct replay *r, uint64_t ino, uint64_t parent, int64_t rev, int64_t applied_ns);
 void replay__own_tell(struct replay *r, int64_t now_ns); /* adds items for those whose time has come */
 /* After replay__own_tell: how long until it has more to do. -1: nothing waits. */
 int replay__own_wait_ms(const struct replay *r, int64_t now_ns);
@@ -124,7 +122,7 @@ enum replay_mail_state {
     MAIL_REMOTE,     /* another member's, or made for no caller: to be told */
     MAIL_OPEN,       /* this member's, not answered yet: whether to tell it is not known */
     MAIL_ANNOUNCED,  /* the kernel tells of it */
-    MAIL_SILENT,     /* a commit that the kernel does not tell of: to be told, at a pace */
+    MAIL_SILENT,     /* not to be told from here: a commit comes by replay_committed */
     MAIL_ORPHAN,     /* its caller was killed or told ETIMEDOUT: to be told */
 };
 
@@ -156,12 +154,11 @@ struct replay_local {
     char key[];
 };
 
-/* A file with commits of which the kernel does not tell. They are told together, when its turn
- * comes. */
+/* A file with commits that are to get IN_MODIFY and IN_CLOSE_WRITE. They are told together, when its
+ * turn comes. */
 struct replay_silent {
     uint64_t ino; /* key */
     int64_t rev, applied_ns;
-    uint64_t parent;
     UT_hash_handle hh; /* in order of insertion */
 };
 
@@ -259,6 +256,8 @@ void replay__stock_fini(struct replay *r);
 /* replay.c: adds an item to the queue, unless nobody can be watching. */
 void replay__add(struct replay *r, const struct replay_item *from, const char *name, size_t len, const char *old, size_t old_len);
 bool replay__is_known(struct replay *r, uint64_t node);
+/* replay.c: the open files of the inode no longer have its current name in the kernel. */
+void replay__note_moved(struct replay *r, uint64_t ino);
 /* replay.c: gives items that may run to idle workers. */
 void replay__dispatch(struct replay *r);
 

@@ -159,6 +159,8 @@ void replay_view_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 
     if (f->kind == REPLAY_END && ino == f->ino)
         f->done = true;
+    if (b && !ino && b->after) /* the kernel drops the name, and watchers with IN_EXCL_UNLINK then ignore its open files */
+        replay__note_moved(fs_of(req)->replay, b->after);
     if (ino && !moved_away(fs_of(req)->replay, f, b))
         reply_entry(req, f, ino);
     else

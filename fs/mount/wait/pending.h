@@ -25,9 +25,8 @@ typedef void (*pending_settle_cb)(struct fs *fs, fuse_req_t req, int err, int64_
 /* What the kernel tells this machine's watchers (inotify) of a command that was applied. */
 enum pending_news {
     PENDING_ANNOUNCED, /* all: it does when the caller's system call succeeds */
-    PENDING_SILENT,    /* nothing: there is no such call, or it has told before */
+    PENDING_SILENT,    /* it does not matter: there is nothing to tell, or `settle` does that */
     PENDING_ORPHAN,    /* nothing, since the caller was killed; only pending.c finds this out */
-    PENDING_COMMIT,    /* of an open file: its `settle` tells what the kernel does not */
     PENDING_INJECTED,  /* nothing that fits: as with another member's command, replay.h tells it */
 };
 /* The nodes whose kernel locks a caller holds while its command is on its way. */
