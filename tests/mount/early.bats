@@ -105,6 +105,10 @@ hold_close() {
     begin_overwrite
     holds "$MNT/.quorum/local/${F#"$MNT/"}" old
     close_gives "$TOLD_AGAIN"
+    rm "$F"
+    A open 3 "$F" wc
+    same listing "$("$QUORUMFS" ls "$T")" ''
+    close_gives "$TOLD_AGAIN"
 }
 
 @test "so does a look that has failed in an outage" {

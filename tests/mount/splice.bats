@@ -71,6 +71,7 @@ END
     A open 4 f r
     A flock 4 s
     same rest "$(A read 3 99 && said)" .0.7:80
+    for _ in 1 2; do same end "$(A read 3 99 && said)" ''; done
     same "from the start" "$(A pread 3 0 99 && said)" 192.168.100.200:8080
 }
 

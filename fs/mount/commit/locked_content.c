@@ -113,6 +113,12 @@ int locked_catch_up(struct handle *h)
                : 0;
 }
 
+/* Programs also read again at the end of the file, where the last read has found nothing. */
+static bool continues_last_read(const struct handle *h, off_t off)
+{
+    return pinned_continues(&h->cursor.pinned, off) || (h->cursor.at_end && off == h->size);
+}
+
 /* A read at the start is left to the cursor, which knows whether a stat has just chosen its
  * version. After any other read, it has to begin anew. */
 int locked_before_read(struct handle *h, off_t off)
@@ -121,7 +127,7 @@ int locked_before_read(struct handle *h, off_t off)
 
     if (off == 0 || !holder_is_shared_reader(h))
         return 0;
-    err = pinned_continues(&h->cursor.pinned, off) ? 0 : cursor_catch_up(h);
+    err = continues_last_read(h, off) ? 0 : cursor_catch_up(h);
     h->cursor.began = true;
     return err;
 }

@@ -8,11 +8,15 @@
 
 void notify_begin(struct notify *n, struct handle *h, const struct commit_call *call)
 {
+    const struct creation *c = h->in->creation;
+
     *n = (struct notify){.h = h,
                          .kind = call->kind,
                          .written_ns = h->draft.written_ns,
                          .has_pages = h->draft.has_pages,
                          .owes_answer = call->req != NULL};
+    if (c && !n->written_ns)
+        n->written_ns = c->opened_ns;
 }
 
 /* Whether the kernel's own events may not have reached the watchers of the file. That is so if it
