@@ -52,7 +52,7 @@ def install(machine: Machine) -> None:
 
 def commit_ms(machine: Machine) -> float:
     """The median time of a commit, without that of starting a program."""
-    file = Path(f"/proc/{machine.pid}/root/mnt/q/measured")
+    file = Path("/proc", str(machine.pid), "root", "mnt/q/measured")
     times = []
     for number in range(9):
         begun = time.monotonic()
