@@ -4,11 +4,13 @@
 load ../lib/harness
 load ../lib/replay
 
+BLOCK_SIZE=4096 # of the mount, and of ext4 on all but tiny disks
+
 setup() {
     needs_failpoints
     enter_test
     mkdir "$S/ext4"
-    [ "$(findmnt -no FSTYPE -T "$S" | tail -1)" = ext4 ] || mount_ext4
+    is_usual_ext4 "$S" || mount_ext4
 }
 
 teardown() {
@@ -16,9 +18,14 @@ teardown() {
     leave_test
 }
 
+# stdio reads and writes a block at a time, so the number of events depends on the size of blocks.
+is_usual_ext4() { # is_usual_ext4 DIRECTORY
+    [ "$(findmnt -no FSTYPE -T "$1" | tail -1)" = ext4 ] && [ "$(stat -f -c %S "$1")" = $BLOCK_SIZE ]
+}
+
 mount_ext4() {
     truncate -s 16M "$S/image"
-    mkfs.ext4 -q "$S/image"
+    mkfs.ext4 -q -b $BLOCK_SIZE "$S/image"
     mount -o loop "$S/image" "$S/ext4" 2>"$S/loop.err" ||
         skip "there are no loop devices: $(cat "$S/loop.err")"
 }

@@ -118,6 +118,7 @@ REPLACERS = [
     "mv $f $g",
     "echo text >$f.new && mv $f.new $f",
     "sed -i s/e/a/ $f",
+    "cat $source >$f && sed -i s/e/a/ $f",
     "write, fsync, close, rename",
 ]
 WRITES = [
