@@ -34,6 +34,13 @@ renews() { age f && expect_revisions 1 "$1" && is_renewed f && holds f ''; }
     [ f -nt source ]
 }
 
+is_older_than_edit() { age f && x '{ echo edit >source; } >f' && is_renewed f && [ source -nt f ]; }
+
+# A time that lies seconds back becomes that of the commit, so a slow machine may need several tries.
+@test "it is the time of the open, so that make notices an edit during a silent command" {
+    wait_until 10 is_older_than_edit
+}
+
 @test "an fsync sets it, although the file stays open" {
     actor_start A
     A open 3 f wt

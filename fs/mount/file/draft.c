@@ -214,6 +214,16 @@ static bool has_pending_draft(const struct inode *in)
     return false;
 }
 
+/* The open has truncated, and the kernel has sent IN_MODIFY then. With the time of the close, make
+ * would miss a source that was edited while its command ran. */
+static void stamp_as_of_open(struct handle *h)
+{
+    struct draft *d = &h->draft;
+
+    d->mtime_ns = d->ctime_ns = clock_realtime_ns() - (clock_boottime_ns() - h->opened_ns);
+    d->written_ns = h->opened_ns;
+}
+
 /* Whatever was written since the O_TRUNC has to stay, and sets the time by itself. */
 static int truncate_if_empty(struct handle *h)
 {
@@ -231,7 +241,7 @@ static int truncate_if_empty(struct handle *h)
     if (err)
         return err;
     h->draft.only_time = true;
-    h->draft.written_ns = h->opened_ns; /* that is when the kernel sent IN_MODIFY */
+    stamp_as_of_open(h);
     return 0;
 }
 
