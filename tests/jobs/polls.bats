@@ -33,6 +33,7 @@ poll_says() { A poll 9 && [ "$(said)" = "$1" ]; }
 all_locks_are_held() {
     wait_until 60 poll_says ready
     reconnect
+    write_elsewhere "$T.later" x # the majority can be back without member 2
     actor_start B setsid
     B open 3 "$M2/$T" w
     B fails EAGAIN flock 3 x
