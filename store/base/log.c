@@ -113,7 +113,7 @@ void log_line(enum log_level level, const char *area, const char *fmt, ...)
     va_end(ap);
     if (k > 0)
         n += (size_t)k < sizeof line - n - 1 ? (size_t)k : sizeof line - n - 2;
-    text_mask(line + begin, n - begin, TEXT_LINE); /* a name must not begin a line of its own */
+    text_mask_harmful(line + begin, n - begin); /* a name must not begin a line, or act on a terminal */
     if (is_copied(level, area))
         dprintf(copy_fd, "%.*s\n", (int)(n - begin), line + begin);
     if (!log_is_on(level))

@@ -17,6 +17,12 @@ enum text_kind {
 void text_mask(char *text, size_t len, enum text_kind kind);
 char *text_mask_string(char *text, enum text_kind kind);
 
+/* The length of the UTF-8 character at `text`, if a terminal just shows it. 0 for invalid UTF-8,
+ * control characters, and marks that break a line or change the direction of writing. */
+size_t text_harmless_length(const char *text, size_t left);
+/* Replaces each byte that is no part of a harmless character by a question mark. */
+void text_mask_harmful(char *text, size_t len);
+
 /* Appends the bytes to `out`. It writes each other byte as %HH, and also each that is in `also`.
  * 0 or the error of the buffer. */
 int text_escape(struct buf *out, const void *bytes, size_t len, enum text_kind kind,

@@ -119,3 +119,13 @@ assert len(open(sys.argv[1]).readlines()) == 300' "$MNT/.quorum/holders"
     quorumfs status "$MNT" --locks | grep -q 'no lock is held'
     same repairs "$(setting_of "$MNT/.quorum/status" lock_repairs)" 0
 }
+
+@test "control holders escapes a lock's name for a terminal, and gives a pipe the file's bytes" {
+    local said
+    exec 8>$'a\e[2J\xc2\x9b\xff\xc3\xa4'
+    flock 8
+    said=$(on_terminal "'$QUORUMFS' control holders --mount '$MNT'")
+    quorumfs control holders --mount "$MNT" | cmp - "$MNT/.quorum/holders"
+    exec 8>&-
+    [[ $said == *$'/a\\033[2J\\302\\233\\377\xc3\xa4\tflock\t'* ]] || fail "it prints ${said@Q}"
+}

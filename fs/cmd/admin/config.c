@@ -5,6 +5,7 @@
 #include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "fs/cmd/base/show.h"
 #include "fs/cmd/endpoint/open.h"
@@ -146,6 +147,16 @@ int client_config(struct client *c)
 
 /* ---- quorumfs control ---- */
 
+/* Control files quote names that users have chosen. A script gets them as cat would. */
+static void print_text(const char *text)
+{
+    if (isatty(STDOUT_FILENO))
+        show_line(text, strlen(text));
+    else
+        fputs(text, stdout);
+    putchar('\n');
+}
+
 static int show_file(struct client *c, const char *file)
 {
     const char *text = endpoint_read(c, file);
@@ -154,7 +165,7 @@ static int show_file(struct client *c, const char *file)
     if (!text && !names)
         return fail(c, file, NULL, errno);
     if (text && *text)
-        puts(text);
+        print_text(text);
     for (; names && *names; names++)
         puts(client_keep(c, show_escaped(*names)));
     return 0;
