@@ -90,7 +90,7 @@ begin_closed() {
 @test "after a join that was refused, neither mount nor init makes a cluster of the directory" {
     begin_closed
     echo "revoke $(cut -d' ' -f1 "$MNT/.quorum/invitations")" >"$MNT/.quorum/invitations"
-    fails_with 'get a new join token with "quorumfs invite"' \
+    fails_with 'get a new join token with "quorumfs member add"' \
         quorumfs init "$DIR.2" --join "$line" --listen "127.0.0.1:$port"
     fails_with 'did not finish: repeat' quorumfs mount "$DIR.2" "$MNT.2"
     fails_with 'did not finish: repeat' quorumfs init "$DIR.2"
@@ -127,4 +127,15 @@ begin_closed() {
     quorumfs init "$DIR.2" --join "$line" --listen "127.0.0.1:$port"
     run quorumfs init third --listen "127.0.0.1:$((port + 1))"
     [[ $status == 0 && $output == *'warning: init: another process listens on'* ]]
+}
+
+@test "init refuses a setting whose line the daemon could not read, and makes nothing" {
+    local host seeds
+    host=$(printf 'h%.0s' {1..55})
+    seeds=${host}1:7400,${host}2:7400,${host}xyz:7400
+    fails_with 'would have 195 bytes, and 190 are allowed' \
+        quorumfs init "$DIR" --seeds "$seeds"
+    absent "$DIR"
+    quorumfs init "$DIR" --seeds "${seeds:5}"
+    quorumfs check --settings "$DIR"
 }

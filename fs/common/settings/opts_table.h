@@ -5,6 +5,8 @@
 #include "fs/common/settings/opts.h"
 #include "store/store.h"
 
+enum { CONF_LINE_MAX = 190 }; /* of quorumfs.conf: at 200 bytes the parser would begin a new line */
+
 struct opts_row {
     const char *name;
     const char *initial; /* the default, as text */
@@ -20,5 +22,7 @@ const struct store_setting_def *opts__cluster_row(const char *name);    /* NULL:
 int opts__conf_read(const char *path, struct buf *text, struct buf *why);
 /* Whether the last line for `name` in DIR/quorumfs.conf has this value. */
 bool opts__conf_says(const char *dir, const char *name, const char *value);
+/* QE_INVAL, with a sentence, if quorumfs.conf could not be read with the line "name = value". */
+int opts__conf_check_line(const char *name, const char *value, struct buf *why);
 
 #endif
