@@ -5,7 +5,7 @@
 #
 # It prints the name of the new file. KEEP files are kept, 14 by default. To restore one:
 #
-#   quorumfs init NEWDIR --from DIRECTORY/quorumfs-DATE-rREVISION.db && quorumfs mount NEWDIR MOUNTPOINT
+#   quorumfs restore DIRECTORY/quorumfs-DATE-rREVISION.db NEWDIR && quorumfs mount NEWDIR MOUNTPOINT
 set -euo pipefail
 
 # The program is $QUORUMFS, or the installed one, or the one that quickstart.sh has built.

@@ -10,6 +10,7 @@
 # harm. The command is killed with this script. When it fails, or its machine dies, the next slice is the next try. Without a majority, the script
 # fails and runs nothing. MOUNTPOINT/cron/NAME has the last slice that was begun, and its mtime says when.
 # A change of SECONDS begins a new slice, and so does the end of a day that summer time has shortened.
+# For the job of an ordinary user, root first creates that file: install -D -o USER -m 644 /dev/null MOUNTPOINT/cron/NAME
 set -euo pipefail
 
 [ $# -ge 4 ] || { echo "usage: $0 MOUNTPOINT NAME SECONDS COMMAND [ARGUMENT...]" >&2; exit 2; }
@@ -32,13 +33,19 @@ has_run() {
     ((period < 86400 || now - begun < period - 3600 - skew)) || [ "$(date -d "@$begun" +%z)" = "$(date -d "@$now" +%z)" ]
 }
 
+cannot_record() {
+    ((EUID == 0)) || printf '%s: if this user may not write the record, let root type: install -D -o %d -m 644 /dev/null %q\n' \
+        "$0" "$EUID" "$mnt/cron/$name" >&2
+    exit 1
+}
+
 exec 9<"$mnt/.quorum/locks/cron-$name"
 flock 9 # until whoever runs it has ended
-mkdir -p "$mnt/cron"
+mkdir -p "$mnt/cron" || cannot_record
 txn=$(mktemp -d "$mnt/.quorum/txn/cron-XXXXXX")
 trap 'rmdir "$txn"' EXIT
 if has_run "$txn/tree/cron/$name"; then exit 0; fi
-echo "$slice" >"$txn/tree/cron/$name"
+echo "$slice" >"$txn/tree/cron/$name" || cannot_record
 [ ! -O "$txn/tree/cron/$name" ] || touch -d "@$now" "$txn/tree/cron/$name" # only its owner may choose the time
 echo >"$txn/commit" # fails when somebody else has begun one since we looked, although we had the lock
 trap - EXIT

@@ -92,7 +92,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} readers of quorumfs get no changes"
-          description: "They are down, not mounted, or cut off. `quorumfs status --readers` names them; `quorumfs remove` forgets one."
+          description: "They are down, not mounted, or cut off. `quorumfs status --readers` names them; `quorumfs member remove` forgets one."
       - alert: QuorumfsFollowerFails
         expr: quorumfs_followers_refused + quorumfs_followers_silent > 0
         for: 2m

@@ -363,7 +363,7 @@ static int ask_member(struct join *j, const char *member)
     if (err) {
         buf_printf(&what, "cannot join through the member at %s: %s", member, j->why->len ? buf_cstr(j->why) : qfs_strerror(err));
         if (j->refusal == PEER_REFUSED_KEY && j->invite.n && !j->old)
-            buf_printf(&what, "; get a new join token with \"quorumfs invite\" on a member");
+            buf_printf(&what, "; get a new join token with \"quorumfs member add\" on a member");
         buf_move(j->why, &what);
     }
     return err;

@@ -279,7 +279,7 @@ setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
     has "$said" 'invited with "--reader" and keeps those rights, but the join token was made with "--reader --read-only"'
     has "$said" 'keeps reads = "leased", but the join token gives "local"'
     has "$said" 'keeps forget-after = "3600s", but the join token gives ""'
-    has "$said" 'run "quorumfs remove 2" on a member'
+    has "$said" 'run "quorumfs member remove 2" on a member'
     q remove 2 --mount "$M"
     has "$(again "$line")" 'joined the cluster as reader 3'
     same "after that advice" "$(again "$line")" "$stays"

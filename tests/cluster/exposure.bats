@@ -59,7 +59,7 @@ only_the_invited_join() {
 }
 
 @test "an address in the place of an invitation is answered with how to get one" {
-    fails_with '"host2:7400" is not a join token: get a join token with "quorumfs invite"' \
+    fails_with '"host2:7400" is not a join token: get a join token with "quorumfs member add"' \
         quorumfs_at 1 init DIR --join host2:7400
     fails_with '--key FILE turns TLS on' quorumfs_at 2 init DIR --cluster 10.77.0.1,10.77.0.2
     quorumfs_at 1 init "$QFS_ROOT/old" --cluster 10.77.0.1,10.77.0.2 --key "$QFS_ROOT/key"

@@ -127,7 +127,7 @@ load remedies
     says 1 'start one with the setting listen' invitation
     member_stop 1
     starts 1 --listen "$A1"
-    wait_until 30 says 1 'machines join it with init --join HOST:PORT, where a member' invitation
+    wait_until 30 says 1 'machines join it with quorumfs join DIR HOST:PORT, where a member' invitation
     quorumfs init "$D2" --join "$A1" --listen "$A2"
     starts 2
     has_voters 2
@@ -147,7 +147,7 @@ load remedies
     same "the file" "$(quorumfs get conf/a --token-file token)" one
 }
 
-@test "a join by an address, or with a used token: a join token from quorumfs invite" {
+@test "a join by an address, or with a used token: a join token from quorumfs member add" {
     local token
     one_with_tls
     says 1 'on a member, and give it in place of the address' \
@@ -569,7 +569,7 @@ tokens() { quorumfs token "$@" --mount "$M1"; }
 
     mkdir real
     setpriv --reuid 1234 ln -s real link
-    says 1 'if the files are to go there, give that path' \
+    says 1 'to put the files there, give that path' \
         quorumfs follow "$M1/conf" link --plain --once --state roots
     quorumfs follow "$M1/conf" "$(advised 'does not own "([^"]*)"')" --plain --once --state roots
     diff -r conf real

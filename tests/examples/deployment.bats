@@ -96,7 +96,7 @@ E
     M=$(sed -n "s/^Try, with M='\(.*\)':\$/\1/p" "$S/said")
     [ "$M" = "$S/try it/mnt" ] || fail "$(cat "$S/said")"
     cd "$S"
-    sed -n '/^Try/,/^$/p' "$S/said" | grep '^    ' | grep -v 'watch/\|init NEWDIR' >lines
+    sed -n '/^Try/,/^$/p' "$S/said" | grep '^    ' | grep -v 'watch/\|restore backup.db' >lines
     (($(wc -l <lines) > 5))
     for times in 1 2; do
         while read -r line; do
@@ -105,7 +105,7 @@ E
         diff -r /etc/default "$M/conf"
     done
     (cd / && quickstart stop)
-    eval "$(PATH=$S/bin:$PATH; sed -n 's/^ *\(.*quorumfs init NEWDIR\)/\1/p' said | sed "s|^quorumfs|$QUORUMFS|")"
+    eval "$(PATH=$S/bin:$PATH; sed -n 's/^ *\(.*quorumfs restore backup.db\)/\1/p' said | sed "s|^quorumfs|$QUORUMFS|")"
     [ -e NEWDIR/CURRENT ]
 }
 

@@ -117,6 +117,20 @@ END
     rm -r "$MNT/cron"
 }
 
+@test "cron-once tells an ordinary user what root has to create, and then runs" {
+    local said
+    install "$QFS_EXAMPLES/cron-once.sh" "$QFS_ROOT"
+    job() { within 30 setpriv --reuid 1234 --regid 1234 --clear-groups "$QFS_ROOT/cron-once.sh" "$MNT" "$1" 1000000000 echo runs; }
+    rm -rf "$MNT/cron"
+    for name in first second; do
+        if said=$(job $name 2>&1); then fail "it has run: $said"; fi
+        [[ $said == *'let root type: '* ]] || fail "$said"
+        eval "${said##*let root type: }"
+        same "two starts" "$(job $name && job $name)" runs
+    done
+    rm -r "$MNT/cron"
+}
+
 @test "cron-once runs nothing when another machine has begun the slice although it was locked" {
     mkdir -p "$S/bin"
     printf '#!/bin/bash\n%s "$@"\nstatus=$?\necho 1000000 >"%s"\nexit $status\n' "$(command -v cat)" "$MNT/cron/job$BATS_TEST_NUMBER" >"$S/bin/cat"

@@ -179,3 +179,22 @@ load ../lib/commands
     grep -aq $'joining: [1-9][0-9]* s.*\e\\[Kjoined the cluster' seen
     ! grep -a joining: plain || false
 }
+
+@test "backup says that it cannot write to a pipe or a device" {
+    daemon_start
+    ends_with 1 'is a pipe, socket or device' quorumfs backup --mount "$MNT" /dev/null
+    fails_with 'is a pipe, socket or device' quorumfs backup --mount "$MNT" /dev/stdout
+}
+
+@test "restore warns of access tokens only if the backup has one" {
+    quorumfs init "$DIR" --listen "127.0.0.1:$(next_ports)" --closed yes "${PATIENT[@]}"
+    daemon_start
+    wait_until 30 grep . "$MNT/.quorum/members/1/key"
+    quorumfs token create ci --read conf -o token --mount "$MNT"
+    quorumfs backup with.db --mount "$MNT"
+    quorumfs token revoke ci --mount "$MNT"
+    quorumfs backup without.db --mount "$MNT"
+    [[ $(quorumfs restore with.db with 2>&1) == *'has access tokens'* ]]
+    quorumfs restore without.db without >said 2>&1
+    ! grep 'access tokens' said || false
+}

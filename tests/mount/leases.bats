@@ -187,6 +187,22 @@ below() { (cd "$L/$1/keys" && find . -type f | sed 's/..//' | sort | paste -sd' 
     same ttl "$(cat "$L/a/ttl")" 60
 }
 
+@test "why names the rule for a lease's name, and the longest TTL" {
+    allow_log 'a write was refused'
+    fails_with 'Invalid argument' x "mkdir $L/10.0.0.2:80"
+    x "grep '^leases: bad name \"10.0.0.2:80\": allowed are up to 64 letters' $Q/why"
+    x "mkdir $L/a && env echo 11574d >$L/a/ttl"
+    fails_with 'Invalid argument' x "env echo 36500d >$L/a/ttl"
+    x "grep 'from 1s to 11574d' $Q/why"
+}
+
+@test "the log quotes a refused TTL without C1 controls and invalid UTF-8" {
+    allow_log 'a write was refused'
+    mkdir "$L/a"
+    fails_with 'Invalid argument' dd of="$L/a/ttl" status=none <<<$'<\xc2\x9b|\xff|\xe2\x80\xae|\xc3\xa4>'
+    grep -aF $'bad TTL "<??|?|???|\xc3\xa4>"' "$MNT.log"
+}
+
 @test "it expires after its TTL, not before; all attached files go at once, in one revision, once" {
     local begin end r i
     mkdir "$L/a"

@@ -72,7 +72,7 @@ restore() {
     QUORUMFS_FAILPOINTS=replica.init.raft=crash run quorumfs init "$DIR" --from "$S/backup.db"
     same "status of the restore" "$status" 137
     fails_with 'No such file' quorumfs init "$DIR" --from typo.db
-    fails_with 'did not finish: repeat quorumfs init --from' quorumfs mount "$DIR" "$MNT"
+    fails_with 'did not finish: repeat quorumfs restore' quorumfs mount "$DIR" "$MNT"
     quorumfs init "$DIR" --from "$S/backup.db"
     daemon_start
     holds "$MNT/f" 'precious\n'

@@ -37,6 +37,13 @@ chroot root /quorumfs publish /conf conf --token-file /token
 chroot root /quorumfs follow conf /live --once --token-file /token
 cmp root/conf/site root/live/site
 
+mkdir root/etc # as in a distroless image
+printf '%s: compat\n' passwd group >root/etc/nsswitch.conf
+echo 'nonroot:x:65532:65532::/:' >root/etc/passwd
+echo 'nonroot:x:65532:' >root/etc/group
+chroot root /quorumfs follow conf /owned --once --token-file /token --owner nonroot:nonroot
+[ "$(stat -Lc %u:%g root/owned/site)" = 65532:65532 ]
+
 quorumfs publish root/conf mnt/owned --owner alice:team
 [ "$(stat -c %u:%g mnt/owned/site)" = 5001:6001 ]
 get() { etcdctl --endpoints 127.0.0.1:2379 --command-timeout 60s get --print-value-only "$1"; }

@@ -126,7 +126,7 @@ static int invite(struct client *c, const struct invite_terms *t)
         return client_fail(
             c,
             "the cluster in \"%s\" runs without TLS: machines join it with "
-            "init --join HOST:PORT, where a member listens; or turn TLS on first, with %s",
+            "quorumfs join DIR HOST:PORT, where a member listens; or turn TLS on first, with %s",
             endpoint_name(c), endpoint_how_to_set(c, "closed", "yes"));
     err = t->kind ? replica_invite_readers(hosts, n, &t->carried, id, &line)
                   : replica_invite(hosts, n, id, &line);

@@ -106,8 +106,9 @@ int symlinks_resolve_trusted(struct client *c, const char *absolute, const char 
                            absolute, end);
     if (t.untrusted)
         return client_fail(c,
-                           "the symbolic link \"%s\" belongs to another user, who does not own "
-                           "\"%s\": if the files are to go there, give that path",
+                           "the symbolic link \"%s\" belongs to another user, and is not followed "
+                           "because that user does not own \"%s\": to put the files there, give "
+                           "that path in place of the link",
                            t.untrusted, resolved);
     *out = resolved;
     return 0;

@@ -44,6 +44,13 @@ __attribute__((constructor)) static void use_own_name_services(void)
     __nss_configure_lookup("hosts", "files dns");
 }
 
+/* Without NIS, `compat` reads only the files. Distroless images name it, and have no getent. */
+static bool is_like_files(const char *service)
+{
+    return !strcmp(service, "files") ||
+           (!strcmp(service, "compat") && access(GETENT, F_OK) && errno == ENOENT);
+}
+
 static bool has_other_service(const char *database)
 {
     FILE *file = fopen("/etc/nsswitch.conf", "re");
@@ -59,7 +66,7 @@ static bool has_other_service(const char *database)
         if (!word || strcmp(word, database) != 0)
             continue;
         while ((word = strtok_r(NULL, ": \t\n", &rest)))
-            has = has || strcmp(word, "files") != 0;
+            has = has || !is_like_files(word);
     }
     if (file)
         fclose(file);

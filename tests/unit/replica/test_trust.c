@@ -275,7 +275,7 @@ static void an_invitation_is_read_as_people_paste_it(void **state)
     /* The last letter is missing, or one is wrong. */
     line.data[line.len - 2] = 0;
     assert_int_equal(invite_read((char *)line.data, &i, &why), QE_INVAL);
-    assert_string_equal(buf_cstr(&why), "this is not a whole join token: copy all that \"quorumfs invite\" has printed, from qfs1 on");
+    assert_string_equal(buf_cstr(&why), "this is not a whole join token: copy all that \"quorumfs member add\" has printed, from qfs1 on");
     assert_false(replica_is_invitation("node1:7400"));
     assert_false(replica_is_invitation("qfs1"));
     assert_false(replica_is_invitation("qfs1.machines-of-the-second-floor.example.org"));
