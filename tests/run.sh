@@ -27,7 +27,7 @@ PATH=/usr/sbin:/usr/bin:$PATH # Debian's programs, not what a version manager pu
 # examples/quickstart.sh installs what the program needs. Each list adds to those before it.
 packages_of_quick=(libcmocka-dev)
 packages_of_mounts=(bats attr inotify-tools iproute2 netbase util-linux mount procps e2fsprogs
-    python3 python3-hpack curl jq etcd-client openssl strace git rsync vim sqlite3 busybox)
+    python3 python3-hpack curl jq etcd-client openssl strace git rsync vim nano sqlite3 busybox)
 # Earlier releases need http-parser, lz4 and libraft 0.15.
 packages_of_ci=(libhttp-parser-dev liblz4-dev linux-libc-dev-arm64-cross linux-libc-dev-amd64-cross
     etcd-server python3-etcd3 python3-lmdb python3-yaml python3-fusepy

@@ -101,6 +101,8 @@ enum client_option {
     /* Nor do these, for all of the above. */
     CLIENT_DIR_MODE,
     CLIENT_PRESERVE,
+    CLIENT_SAVES,
+    CLIENT_REVISIONS,
     CLIENT_OPTIONS
 };
 

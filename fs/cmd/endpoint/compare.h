@@ -33,8 +33,9 @@ struct comparison {
     bool owners;      /* owner and group count */
     bool own_groups;  /* a group counts if this process may put it back */
     bool lost_xattrs; /* an attribute that only the old side has counts */
-    bool plain;   /* the old side is a local copy, which has no attributes and no set-id files */
-    bool lenient; /* what may not be read is a warning, and is counted in `unread` */
+    bool plain;    /* the old side is a local copy, which has no attributes and no set-id files */
+    bool lenient;  /* what may not be read is a warning, and is counted in `unread` */
+    bool is_quiet; /* it gets no warning */
     size_t unread;
     struct progress *progress; /* counts names; may be NULL */
     struct changes changes;
@@ -65,7 +66,8 @@ size_t changes_differing(const struct changes *changes);
 void changes_drop_spared(struct changes *changes);
 /* Says that the contents of these changes will be read, so that a side can fetch them together. */
 void changes_prefetch(struct side *s, const struct changes *changes);
-const char *changes_type_name(mode_t mode); /* in JSON */
+const char *changes_type_name(mode_t mode);            /* in JSON */
+const char *change_event_name(const struct change *x); /* the word that the log has for it */
 void changes_print(const struct changes *changes);
 struct json_object *changes_json(const struct changes *changes);
 

@@ -21,15 +21,6 @@ static bool is_closed(struct side *tree, const char *path)
     return side_stat(tree, path, &e, &st) == EACCES;
 }
 
-static const char *word_for(const struct change *x)
-{
-    if (x->kind == CHANGE_REMOVED)
-        return x->type == S_IFDIR ? "rmdir" : "delete";
-    if (x->type == S_IFDIR)
-        return x->kind == CHANGE_ADDED ? "mkdir" : "attrib";
-    return x->type == S_IFLNK ? "symlink" : "put";
-}
-
 /* A file that was written with the same content has an event too. */
 static bool differs(struct comparison *k, const struct change *x)
 {
@@ -61,10 +52,10 @@ static int add_differences(struct subscription *s, struct side *before, struct s
 
     for (size_t i = k.changes.n; !status && i-- > 0;)
         if (list[i].kind == CHANGE_REMOVED)
-            events_add_plain(out, rev, word_for(&list[i]), list[i].path);
+            events_add_plain(out, rev, change_event_name(&list[i]), list[i].path);
     for (size_t i = 0; !status && i < k.changes.n; i++)
         if (list[i].kind != CHANGE_REMOVED && differs(&k, &list[i]))
-            events_add_plain(out, rev, word_for(&list[i]), list[i].path);
+            events_add_plain(out, rev, change_event_name(&list[i]), list[i].path);
     compare_fini(&k);
     return status;
 }

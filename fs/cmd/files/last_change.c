@@ -1,6 +1,5 @@
 #include "fs/cmd/files/last_change.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,180 +8,17 @@
 #include "fs/cmd/base/path.h"
 #include "fs/cmd/endpoint/endpoint.h"
 #include "fs/cmd/endpoint/revision.h"
+#include "fs/cmd/files/history.h"
 #include "fs/cmd/files/save.h"
-#include "fs/cmd/files/spare.h"
 #include "store/base/units.h"
 #include "store/keys.h"
 
 enum {
     CHANGES_MAX = 10000, /* that are looked at, and turn out to be none */
-    FOREIGN_MAX = 1000,  /* revisions of other processes between two steps of a save */
-    PAUSE_MAX_S = 60,    /* between two such steps */
     CHOICES_MAX = 8,
 };
 
-/* ---- The log, read backwards as far as it is needed ---- */
-
-struct history {
-    struct client *c;
-    const char *path;
-    struct events events; /* newest first */
-    int64_t oldest;       /* the log has the revisions behind this one */
-    struct events_cursor cursor;
-};
-
-static struct patch patch_of(struct client *c, const char *path)
-{
-    return (struct patch){.c = c, .path = path, .skips_swap_files = true};
-}
-
-/* Reads until there is an event with that index, or all behind the revision `floor` is read. */
-static int read_back(struct history *h, size_t index, int64_t floor)
-{
-    const struct patch p = patch_of(h->c, h->path);
-    struct events *all = &h->events;
-    int status = 0;
-
-    while (!status && index >= all->n && h->cursor.unread > floor) {
-        struct events some = {0};
-
-        status = events_read_back(h->c, h->path, floor, &h->cursor, &some);
-        client_memory(ARRAY_RESERVE(all->list, all->cap, all->n + some.n + 1) ? NULL : h);
-        for (size_t i = some.n; i-- > 0;) {
-            if (patch_skips(&p, &some.list[i]))
-                continue;
-            all->list[all->n++] = some.list[i];
-            some.list[i].line = NULL;
-        }
-        events_free(&some);
-    }
-    return status;
-}
-
-/* The same, but only for the time in which the step before `step` can lie. */
-static int read_step_before(struct history *h, size_t index, const struct event *step)
-{
-    int64_t floor;
-
-    if (index < h->events.n)
-        return 0;
-    floor = revision_at_time(h->c, step->time_ns - PAUSE_MAX_S * SECOND);
-    if (floor < h->oldest || floor >= step->rev) /* the writer's clock may be wrong */
-        floor = h->oldest;
-    return read_back(h, index, floor);
-}
-
-/* ---- What counts as a change ---- */
-
-int last_change_differs(struct patch *p, int64_t old_rev, int64_t new_rev, bool is_exact, bool *out)
-{
-    const size_t mark = client_mark(p->c);
-    struct side after = {.root = -1, .top = ""}, before = after;
-    struct comparison k = {
-        .c = p->c, .old = &after, .new = &before, .owners = is_exact, .lost_xattrs = is_exact};
-    size_t leased = 0;
-    int status = patch_open(p, new_rev, &after);
-
-    if (!status)
-        status = patch_open(p, old_rev, &before);
-    if (!status)
-        status = patch_compare(p, &k);
-    if (!status)
-        status = spare_changes(&k, p->path, &after, NULL, &leased);
-    *out = k.changes.n > 0;
-    compare_fini(&k);
-    side_close(&after);
-    side_close(&before);
-    patch_clear(p);
-    client_release(p->c, mark);
-    return status;
-}
-
-/* For the events from the index `first` up to `end`, taken together. */
-static int is_change(struct history *h, size_t first, size_t end, bool *out)
-{
-    const struct event *list = h->events.list;
-    struct patch p = patch_of(h->c, h->path);
-
-    for (size_t i = first; i < end; i++)
-        patch_touch(&p, &list[i]);
-    return last_change_differs(&p, events_revision_before(&list[end - 1]), list[first].rev, true,
-                               out);
-}
-
-/* ---- One save ---- */
-
-struct extent { /* indexes of events */
-    size_t first, end;
-    size_t uncertain_end;  /* of what may belong to it too */
-    bool is_mixed;         /* with a change by another process */
-    const char *file;      /* that it has given a content; NULL: none */
-    const char *temporary; /* that it has renamed to `file`; NULL: none */
-};
-
-/* Appends the revision at the index `at`. `foreign` has the indexes of those that others have made
- * in between. */
-static int extend(struct history *h, struct extent *x, size_t at, const size_t *foreign, size_t n)
-{
-    int status = 0;
-
-    for (size_t i = 0; !status && !x->is_mixed && i < n; i++)
-        status =
-            is_change(h, foreign[i], events_end_of_revision(&h->events, foreign[i]), &x->is_mixed);
-    x->end = events_end_of_revision(&h->events, at);
-    return status;
-}
-
-static bool is_long_before(const struct event *e, const struct event *step)
-{
-    return e->member == step->member && e->time_ns &&
-           step->time_ns - e->time_ns > PAUSE_MAX_S * SECOND;
-}
-
-static int find_extent(struct history *h, size_t first, struct extent *x)
-{
-    struct event step = h->events.list[first];
-    size_t foreign[FOREIGN_MAX], n = 0;
-    struct save save;
-
-    *x = (struct extent){.first = first, .end = events_end_of_revision(&h->events, first)};
-    if (!save_begin(&save, &step))
-        return 0;
-    x->file = save.file;
-    x->temporary = save.temporary;
-    for (size_t at = x->end; n < FOREIGN_MAX; at = events_end_of_revision(&h->events, at)) {
-        int status = read_step_before(h, at, &step);
-        const struct event *e = &h->events.list[at];
-
-        if (status || at == h->events.n)
-            return status;
-        if (is_long_before(e, &step))
-            return 0;
-        switch (save_judge(&save, e)) {
-        case SAVE_STEP:
-            step = *e;
-            x->file = save.file;
-            x->temporary = save.temporary;
-            status = extend(h, x, at, foreign, n);
-            if (status)
-                return status;
-            n = 0;
-            break;
-        case SAVE_UNCERTAIN:
-            if (n == 0)
-                x->uncertain_end = events_end_of_revision(&h->events, at);
-            break;
-        case SAVE_FOREIGN:
-            foreign[n++] = at;
-            break;
-        case SAVE_PENDING:
-            break;
-        case SAVE_BEFORE:
-            return 0;
-        }
-    }
-    return 0;
-}
+/* ---- What is in doubt about a save ---- */
 
 static const char *name_choice(struct client *c, const struct event *e)
 {
@@ -206,88 +42,6 @@ static const char *list_choices(struct history *h, size_t first, size_t end)
     return text;
 }
 
-/* `st` gets the mode 0 if the path is missing. */
-static int stat_at(struct client *c, const char *path, int64_t rev, struct stat *st)
-{
-    struct side tree = {.root = -1, .top = ""};
-    struct side_entry e;
-    const int status = revision_open(c, rev, path, 0, &tree);
-    int error;
-
-    if (status)
-        return status;
-    error = side_stat(&tree, path, &e, st);
-    side_close(&tree);
-    if (error)
-        *st = (struct stat){0};
-    if (!error || error == ENOENT)
-        return 0;
-    return client_fail(c, "cannot look at \"%s\": %s", path, client_strerror(error));
-}
-
-static int64_t revision_before(const struct history *h, const struct extent *x)
-{
-    return events_revision_before(&h->events.list[x->end - 1]);
-}
-
-/* Extends a save over the recent writes of its temporary file by other processes, as in
- * `COMMAND >t && mv t f`. `st` comes with that file as it was before the save, and is kept so. */
-static int extend_over_temporary(struct history *h, struct extent *x, struct stat *st)
-{
-    struct event step = h->events.list[x->end - 1];
-    size_t foreign[FOREIGN_MAX], n = 0, at = x->end;
-    int status = 0;
-
-    for (int i = 0; !status && st->st_mode && i < FOREIGN_MAX; i++) {
-        const struct event *e;
-
-        status = read_step_before(h, at, &step);
-        e = &h->events.list[at];
-        if (status || at == h->events.n || is_long_before(e, &step))
-            break;
-        if (strcmp(e->path, x->temporary) != 0) {
-            foreign[n++] = at;
-        } else if (*e->cause || e->old_path ||
-                   (e->has_writer && step.has_writer && e->member != step.member)) {
-            break;
-        } else {
-            step = *e;
-            status = extend(h, x, at, foreign, n);
-            n = 0;
-            if (!status)
-                status = stat_at(h->c, x->temporary, revision_before(h, x), st);
-        }
-        at = events_end_of_revision(&h->events, at);
-    }
-    return status;
-}
-
-/* A file is temporary only if it was created just before its rename, and nothing else has changed
- * in between. Otherwise it may be a backup that is put back. */
-static int add_temporary(struct history *h, struct extent *x, struct last_change *out)
-{
-    struct extent longer = *x;
-    struct stat source = {0}, replaced = {0};
-    int status;
-
-    if (!x->temporary || !path_is_within(x->temporary, h->path) ||
-        !path_is_within(x->file, h->path))
-        return 0;
-    status = stat_at(h->c, x->temporary, revision_before(h, x), &source);
-    if (status || !source.st_mode || S_ISDIR(source.st_mode))
-        return status;
-    status = stat_at(h->c, x->file, revision_before(h, x), &replaced);
-    if (!status)
-        status = extend_over_temporary(h, &longer, &source);
-    if (status || longer.end == x->end)
-        return status;
-    if (!source.st_mode && !longer.is_mixed && (replaced.st_mode || x->end == x->first + 1))
-        *x = longer;
-    else
-        out->temporary = client_format(h->c, "%s", x->temporary);
-    return 0;
-}
-
 /* Looks for what the same process has changed just before, as `patch` does with several files. */
 static int check_writer(struct history *h, const struct extent *x, struct last_change *out)
 {
@@ -298,15 +52,16 @@ static int check_writer(struct history *h, const struct extent *x, struct last_c
 
     if (!save_has_same_writer(&step, &step)) /* it is a transaction, or its writer is hidden */
         return 0;
-    for (int i = 0; !status && i < FOREIGN_MAX; i++, at = events_end_of_revision(&h->events, at)) {
-        status = read_step_before(h, at, &step);
-        if (status || at == h->events.n || is_long_before(&h->events.list[at], &step))
+    for (int i = 0; !status && i < HISTORY_FOREIGN_MAX;
+         i++, at = events_end_of_revision(&h->events, at)) {
+        status = history_read_step_before(h, at, &step);
+        if (status || at == h->events.n || history_is_long_before(&h->events.list[at], &step))
             break;
         if (!save_has_same_writer(&h->events.list[at], &step))
             continue;
         step = h->events.list[at];
         if (!has_more)
-            status = is_change(h, at, events_end_of_revision(&h->events, at), &has_more);
+            status = history_is_change(h, at, events_end_of_revision(&h->events, at), &has_more);
     }
     if (has_more) {
         out->writer = client_format(h->c, "%s", step.command);
@@ -333,13 +88,13 @@ static int check_beginning(struct history *h, const struct extent *x, struct las
         struct stat st = {0};
         bool is_blank;
 
-        status = stat_at(h->c, x->file, before, &st);
+        status = history_stat(h, x->file, before, &st);
         is_blank = !st.st_mode || (S_ISREG(st.st_mode) && st.st_size == 0);
         if (!status && is_blank)
-            status = read_step_before(&own, at, &step);
+            status = history_read_step_before(&own, at, &step);
         if (status || !is_blank || at == own.events.n ||
             !save_has_same_writer(&own.events.list[at], first) ||
-            is_long_before(&own.events.list[at], &step))
+            history_is_long_before(&own.events.list[at], &step))
             break;
         step = own.events.list[at];
         before = events_revision_before(&step);
@@ -353,17 +108,20 @@ static int check_beginning(struct history *h, const struct extent *x, struct las
         out->emptied = client_format(h->c, "%s", x->file);
         out->before_emptied = before;
     }
-    events_free(&own.events);
+    history_fini(&own);
     return status;
 }
 
 static int describe(struct history *h, const struct extent *x, struct last_change *out)
 {
     bool is_uncertain = false;
-    int status =
-        x->uncertain_end > x->end ? is_change(h, x->end, x->uncertain_end, &is_uncertain) : 0;
+    int status = x->uncertain_end > x->end
+                     ? history_is_change(h, x->end, x->uncertain_end, &is_uncertain)
+                     : 0;
 
-    out->before = revision_before(h, x);
+    out->before = history_revision_before(h, x);
+    if (x->brings_temporary_back)
+        out->temporary = client_format(h->c, "%s", x->temporary);
     if (x->is_mixed || is_uncertain)
         out->choices = list_choices(h, x->first, is_uncertain ? x->uncertain_end : x->end);
     else if (!status && x->file && path_is_within(x->file, h->path))
@@ -393,7 +151,7 @@ static int add_step_aside(struct history *h, struct extent *x)
     for (size_t i = x->first; !file && i < x->end; i++)
         file = moved_file(&h->events.list[i], true);
     for (size_t at = x->end; file && at < x->end + CHANGES_MAX; at++) {
-        const int status = read_back(h, at, h->oldest);
+        const int status = history_read(h, at, h->oldest);
         const char *moved;
 
         if (status || at == h->events.n)
@@ -423,13 +181,14 @@ static int list_earlier(struct history *h, const struct extent *x, struct earlie
     size_t at = x->end;
 
     for (int n = 0;; n++, at = events_end_of_revision(&h->events, at)) {
-        const int status = read_step_before(h, at, &step);
+        const int status = history_read_step_before(h, at, &step);
         const struct event *e = &h->events.list[at];
 
-        if (status || at == h->events.n || step.time_ns - e->time_ns > PAUSE_MAX_S * SECOND)
+        if (status || at == h->events.n || step.time_ns - e->time_ns > HISTORY_PAUSE_MAX_S * SECOND)
             return status;
         if (n == NAMED_MAX) {
-            const int64_t first = revision_at_time(h->c, step.time_ns - PAUSE_MAX_S * SECOND);
+            const int64_t first =
+                revision_at_time(h->c, step.time_ns - HISTORY_PAUSE_MAX_S * SECOND);
 
             add_name(h->c, out,
                      client_format(h->c, "any up to %" PRId64 " (see quorumfs log)", e->rev));
@@ -454,19 +213,16 @@ static int search(struct history *h, struct last_change *out, struct earlier_cha
     struct extent x = {0};
 
     for (int i = 0; i < CHANGES_MAX; i++) {
-        int status = read_back(h, x.end, h->oldest);
+        int status = history_read(h, x.end, h->oldest);
         bool found = false;
 
         if (status || x.end == h->events.n)
             return status;
-        out->temporary = NULL;
-        status = find_extent(h, x.end, &x);
-        if (!status)
-            status = add_temporary(h, &x, out);
+        status = history_find_save(h, x.end, &x);
         if (!status)
             status = add_step_aside(h, &x);
         if (!status)
-            status = is_change(h, x.first, x.end, &found);
+            status = history_is_change(h, x.first, x.end, &found);
         if (!status && found && earlier)
             status = list_earlier(h, &x, earlier);
         if (status || found)
@@ -486,7 +242,7 @@ static int find_until(struct client *c, const char *path, int64_t last, struct l
 
     if (!status)
         status = search(&h, out, earlier);
-    events_free(&h.events);
+    history_fini(&h);
     return status;
 }
 
@@ -502,7 +258,7 @@ int last_change_find(struct client *c, const char *path, struct last_change *out
 
 static int is_back_at(struct client *c, const char *path, int64_t earlier, bool *out)
 {
-    struct patch p = patch_of(c, path);
+    struct patch p = history_patch(c, path);
     int64_t head = 0;
     bool is_new = false;
     int status = revision_head(c, &head);
@@ -510,7 +266,7 @@ static int is_back_at(struct client *c, const char *path, int64_t earlier, bool 
     if (!status)
         status = patch_touch_between(&p, earlier, head);
     if (!status)
-        status = last_change_differs(&p, earlier, head, false, &is_new);
+        status = history_differs(&p, earlier, head, false, &is_new);
     patch_clear(&p);
     *out = !status && !is_new;
     return status;
@@ -539,12 +295,12 @@ static int check_not_back_at(struct client *c, const char *path, int64_t earlier
  * revision that the user cannot read must not stand in the way of a rollback. */
 static bool has_gone_back_to(struct history *h, const struct event *sample, int64_t earlier)
 {
-    struct patch p = patch_of(h->c, h->path);
+    struct patch p = history_patch(h->c, h->path);
     bool differs = true, is_back = false;
     int status;
 
     patch_touch(&p, sample);
-    status = last_change_differs(&p, earlier, sample->rev, false, &differs);
+    status = history_differs(&p, earlier, sample->rev, false, &differs);
     if (!status && !differs)
         status = is_back_at(h->c, h->path, earlier, &is_back);
     if (status)
@@ -565,7 +321,7 @@ static bool has_hurried(const struct events *events)
 static int check_no_hurried_undo(struct history *h, int64_t before)
 {
     enum { RECENT = 16, TRIES_MAX = 32 };
-    int status = read_back(h, SIZE_MAX, before);
+    int status = history_read(h, SIZE_MAX, before);
     const size_t n_newer = h->events.n;
     size_t at = n_newer, end;
 
@@ -575,11 +331,11 @@ static int check_no_hurried_undo(struct history *h, int64_t before)
         const struct event *list;
         int64_t earlier;
 
-        status = read_back(h, at, h->oldest);
+        status = history_read(h, at, h->oldest);
         if (status || at == h->events.n)
             return status;
         end = events_end_of_revision(&h->events, at);
-        status = read_back(h, end, h->oldest);
+        status = history_read(h, end, h->oldest);
         if (status)
             return status;
         list = h->events.list;
@@ -609,6 +365,6 @@ int last_change_check_no_undo(struct client *c, const char *path, int64_t before
         status = endpoint_status(c, "compacted", &h.oldest);
     if (!status)
         status = check_no_hurried_undo(&h, before);
-    events_free(&h.events);
+    history_fini(&h);
     return status;
 }

@@ -29,10 +29,6 @@ const char *last_change_name(struct client *c, const struct event *e);
 /* `earlier` is zeroed, or NULL. */
 int last_change_find(struct client *c, const char *path, struct last_change *out,
                      struct earlier_changes *earlier);
-/* Compares what was touched, and clears the patch. `is_exact`: owners and added attributes count.
- */
-int last_change_differs(struct patch *p, int64_t old_rev, int64_t new_rev, bool is_exact,
-                        bool *out);
 /* Fails if that change has undone the one before it, or with --now several: a repeated
  * `rollback --now` must not bring a mistake back. */
 int last_change_check_no_undo(struct client *c, const char *path, int64_t before);

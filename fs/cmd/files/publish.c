@@ -12,6 +12,7 @@
 #include "fs/cmd/files/last_change.h"
 #include "fs/cmd/files/owner.h"
 #include "fs/cmd/files/pending.h"
+#include "fs/cmd/files/save_list.h"
 #include "fs/cmd/files/since.h"
 
 /* ---- --wait ---- */
@@ -220,12 +221,31 @@ static int open_source(struct copy *p)
     return revision_open(p->c, p->source_rev, p->path, REVISION_DEEP, &p->source);
 }
 
+/* This is only advice, so a log that cannot be read does not stop the rollback. */
+static void warn_of_unfinished_save(struct copy *p)
+{
+    struct listed_save save;
+
+    if (save_list_find_around(p->c, p->path, p->source_rev, &save)) {
+        buf_clear(p->c->why);
+        p->c->outage = 0;
+    } else if (save.last_rev) {
+        client_warn("revision %" PRId64 " is in the middle of a save (revisions %" PRId64
+                    " to %" PRId64 "), so files may be missing or unfinished there; to undo that "
+                    "save, name revision %" PRId64,
+                    p->source_rev, save.steps.list->rev, save.last_rev, save.undo_rev);
+    }
+    listed_save_fini(&save);
+}
+
 static int open_named_revision(struct copy *p)
 {
     int status = revision_find(p->c, p->c->words[1], false, &p->source_rev);
 
     if (!status)
         status = old_path_check(p->c, p->c->words[0], p->path, p->source_rev);
+    if (!status)
+        warn_of_unfinished_save(p);
     return status ? status : open_source(p);
 }
 

@@ -13,7 +13,8 @@ static int find(struct side *s, const char *path, struct side_entry *out)
     return s->listing ? side_stat(s, path, out, &st) : side_find(s, path, out);
 }
 
-static int has_lease(struct comparison *k, struct side *s, const char *path, bool *leased)
+static int has_lease(struct comparison *k, struct side *s, const char *path, bool *leased,
+                     bool *is_closed)
 {
     struct side_entry e;
     int error = find(s, path, &e);
@@ -22,7 +23,7 @@ static int has_lease(struct comparison *k, struct side *s, const char *path, boo
         return compare_unreadable(k, s, path, error);
     error = side_has_lease(&e, leased);
     if (error == EACCES)
-        client_warn("you may not read \"%s\", so it counts as a file without a lease", path);
+        *is_closed = true;
     else if (error)
         return compare_unreadable(k, s, path, error);
     return 0;
@@ -33,14 +34,17 @@ static int touches_lease(struct comparison *k, const struct change *x, struct si
                          bool *leased)
 {
     const bool rolls_back = now != NULL;
+    bool is_closed = false;
     int status = 0;
 
     if (x->kind == CHANGE_REMOVED)
-        status = has_lease(k, k->old, x->path, leased);
+        status = has_lease(k, k->old, x->path, leased, &is_closed);
     else if (rolls_back && x->kind == CHANGE_CHANGED)
-        status = has_lease(k, now, x->path, leased);
+        status = has_lease(k, now, x->path, leased, &is_closed);
     if (!status && !*leased && rolls_back && x->kind != CHANGE_REMOVED)
-        status = has_lease(k, k->new, x->path, leased);
+        status = has_lease(k, k->new, x->path, leased, &is_closed);
+    if (is_closed && !*leased && !k->is_quiet)
+        client_warn("you may not read \"%s\", so it counts as a file without a lease", x->path);
     return status;
 }
 

@@ -1,0 +1,36 @@
+/* The saves of a path, one after the other, by their last revisions and newest first. A transaction
+ * is a save of its own. Saves of different processes may overlap.
+ *
+ * Functions that return an int return 0 or an exit status. */
+#ifndef QFS_FS_CMD_FILES_SAVE_LIST_H
+#define QFS_FS_CMD_FILES_SAVE_LIST_H
+
+#include "fs/cmd/files/history.h"
+
+struct listed_save {
+    int64_t last_rev;    /* 0: there is no save, and nothing to free */
+    int64_t undo_rev;    /* a rollback to this one undoes it */
+    struct events steps; /* oldest first */
+    struct events net;   /* what they have changed together; empty: the steps say that best */
+};
+
+struct save_list {
+    struct history history;
+    int64_t since;    /* only saves that end behind it are listed */
+    size_t next;      /* the events before this index are given away */
+    size_t next_swap; /* those of swap files before this one are newer than all that are left */
+};
+
+/* Lists what has happened up to the revision `last`. save_list_close follows, also after a failure.
+ */
+int save_list_open(struct client *c, const char *path, int64_t since, int64_t last,
+                   struct save_list *list);
+/* Leaves out the saves that have changed nothing, or only times. */
+int save_list_next(struct save_list *list, struct listed_save *out);
+void save_list_close(struct save_list *list);
+
+/* Finds the save that has begun at that revision, but has not ended. It has no `net`. */
+int save_list_find_around(struct client *c, const char *path, int64_t rev, struct listed_save *out);
+void listed_save_fini(struct listed_save *save);
+
+#endif

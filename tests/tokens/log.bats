@@ -1,0 +1,184 @@
+#!/usr/bin/env bats
+# `log --saves` after real programs have saved files on two mounts. The third member has only a socket.
+# shellcheck disable=SC2016,SC2153,SC2154
+load ../lib/harness
+load ../lib/cluster
+load ../lib/commands
+load tokens
+
+setup_file() {
+    cluster_file 3
+    allow_log 'parts: |control: '
+    member_stop 3
+    CLUSTER_SIZE=2 # the harness looks after those with a mount
+    "$QUORUMFS" serve "$QFS_ROOT/d3" --etcd off &>"$QFS_ROOT/served" 3>&- &
+    export SERVER=$!
+    wait_until 60 quorumfs ls --mount "$QFS_ROOT/d3"
+}
+teardown_file() {
+    kill "$SERVER"
+    wait "$SERVER"
+    cluster_file_end
+}
+setup() {
+    enter_token_test
+    D=$M1/$T/conf
+    mkdir good
+    seq 100 | tee good/a good/b >good/c
+    quorumfs token create "$T" --publish "$T" -o token --mount "$M1" 2>/dev/null
+    quorumfs publish good "$D"
+    began=$(revision)
+}
+teardown() { leave_token_test; }
+
+revision() { timeout 30 cat "$M1/.quorum/revision"; }
+saves() { quorumfs log --saves "$D" "$@"; }
+# Leaves out what differs from run to run.
+plain() { tr -d '\r' | sed -E 's/  20[^ ]*.*, ([a-z]+)\[[0-9]+\]/ \1/'; }
+
+# by WAY COMMAND ARGUMENT...: for the directory of the test.
+by() {
+    local -A options=([mount]="--mount=$M1" [socket]="--mount=$QFS_ROOT/d3" [token]=--token-file=token)
+    quorumfs "$2" "${options[$1]}" "$T/conf" "${@:3}"
+}
+
+# Each of these puts the line $2 at the top of the file $1.
+save_by_vim() { within 60 vim -u NONE -i NONE -N -e --cmd 'set backupskip= updatecount=200' -c "0put ='$2'" -c wq "$1" </dev/null >/dev/null; }
+save_by_sed() { within 60 sed -i "1i $2" "$1"; }
+save_by_cp() { sed "1i $2" "$1" >next && within 60 cp next "$1"; }
+save_by_rsync() { sed "1i $2" "$1" >next && within 60 rsync -a next "$1"; }
+save_by_nano() {
+    HOME=$S TERM=vt100 within 60 python3 -I -S -c 'import os, subprocess, sys, tty
+keyboard, terminal = os.openpty()
+tty.setraw(terminal)
+os.write(keyboard, sys.argv[2].encode() + b"\r\x13\x18")  # Enter, save, leave
+subprocess.run(["nano", "--ignorercfiles", "--locking", sys.argv[1]],
+               stdin=terminal, stdout=subprocess.DEVNULL, check=True)' "$1" "$2"
+}
+
+@test "each save of five programs is one entry, and a rollback to its revision undoes it" {
+    local programs=(vim nano sed cp rsync) files=(a b c) ways=(mount socket token) expected=() undo n way
+    RANDOM=$QFS_SEED
+    for ((n = 0; n < $(rounds_of 15 100); n++)); do
+        local program=${programs[n < 5 ? n : RANDOM % 5]} member=$((1 + RANDOM % 2)) file=${files[RANDOM % 3]}
+        cp -r "$D" "before$n"
+        "save_by_$program" "$QFS_ROOT/m$member/$T/conf/$file" "line$n"
+        same 'first line' "$(head -1 "$D/$file")" "line$n"
+        expected+=("$program $member put $T/conf/$file")
+    done
+    for way in "${ways[@]}"; do
+        by "$way" log --saves --json --since "$began" | tac >"$way.json"
+        same "entries by $way" "$(json 'j["writer"]["command"], j["writer"]["member"],
+            *(e["event"] + " " + e["path"] for e in j["events"])' <"$way.json")" "$(printf '%s\n' "${expected[@]}")"
+        same "lines by $way" "$(by "$way" log --saves -p --since "$began" | grep '^[-+][^-+]' | tac)" "$(seq -f +line%g 0 $((n - 1)))"
+    done
+    mapfile -t undo < <(saves --since "$began" | sed -n 's/^  to undo it, roll back to //p' | tac)
+    for way in "${ways[@]}"; do same "revisions by $way" "$(json 'j["undo_revision"]' <"$way.json" | xargs)" "${undo[*]}"; done
+    for n in "${!expected[@]}"; do
+        by "${ways[RANDOM % 3]}" rollback "${undo[n]}" 2>warnings
+        same warnings "$(<warnings)" ''
+        diff -r "before$n" "$D"
+    done
+}
+
+@test "a terminal gets saves, and a pipe or JSON each revision" {
+    local heading
+    save_by_vim "$D/a" new
+    heading=$(saves -n 1 | grep -Eo '^revisions [0-9]+ to [0-9]+')
+    same entry "$(saves -n 1 | plain)" "$heading vim
+  to undo it, roll back to $began
+    put      $T/conf/a"
+    on_terminal "'$QUORUMFS' log $D" | grep -F "$heading"
+    on_terminal "'$QUORUMFS' log --revisions $D" | grep -F "$T/conf/a~"
+    on_terminal "'$QUORUMFS' log --json $D" | grep -F "$T/conf/a~"
+    same 'a pipe' "$(quorumfs log "$D")" "$(quorumfs log --revisions "$D")"
+    same 'the abbreviation of --since' "$(quorumfs log "$D" --s "$began")" "$(quorumfs log "$D" --since "$began")"
+    ends_with 2 'exclude each other' saves --revisions
+}
+
+@test "a transaction is one entry, and what changes nothing is none" {
+    quorumfs put "$D/.x.swp" kept -m why
+    mv "$D"/{b,d}
+    chmod 600 "$D/c"
+    touch "$D/a"
+    within 60 vim -u NONE -i NONE -N -e --cmd 'set backupskip= updatecount=200' -c wq "$D/a" </dev/null >/dev/null
+    same entries "$(saves --since "$began" | plain)" "revision $((began + 3)) chmod
+  to undo it, roll back to $((began + 2))
+    attrib   $T/conf/c
+revision $((began + 2)) mv
+  to undo it, roll back to $((began + 1))
+    rename   $T/conf/b -> $T/conf/d
+revision $((began + 1)) quorumfs  (txn)
+  to undo it, roll back to $began
+    # why
+    put      $T/conf/.x.swp"
+}
+
+@test "saves that overlap keep their own files and writers" {
+    python3 -I -S -c 'import os, subprocess, sys
+with open(sys.argv[1] + ".new", "w") as f: f.write("new\n")
+subprocess.run(["sed", "-i", "1d", sys.argv[2]], check=True)
+os.rename(f.name, sys.argv[1])' "$D/a" "$M2/$T/conf/b"
+    same entries "$(saves --since "$began" --json | json 'j["writer"]["member"], *(e["path"] for e in j["events"])')" \
+        "1 $T/conf/a"$'\n'"2 $T/conf/b"
+    same 'revision before the outer one' "$(saves -n 1 --json | json 'j["undo_revision"]')" "$began"
+    same 'its files' "$(saves -n 1 -p | grep '^+++')" "+++ b/$T/conf/a"
+}
+
+@test "--since inside a save shows all of it, and rollback warns there" {
+    local first last at
+    save_by_vim "$D/a" new
+    read -r first last < <(saves -n 1 --json | json 'j["first_revision"], j["revision"]')
+    same entry "$(saves --since "$first")" "$(saves -n 1)"
+    same 'behind it' "$(saves --since "$last")" ''
+    for ((at = first; at < last; at++)); do
+        by token rollback "$at" -n 2>&1 | grep "revision $at is in the middle of a save.* name revision $began\$"
+    done
+    for at in "$began" "$last"; do
+        [[ $(by mount rollback "$at" -n 2>&1) != *middle* ]] || fail "a warning for $at"
+    done
+    quorumfs rollback "$D" $((last - 1)) 2>&1 | grep middle
+    diff -r "$M1/.quorum/at/$((last - 1))/$T/conf" "$D"
+}
+
+@test "--follow shows the last saves, and then each new one" {
+    local way
+    save_by_sed "$D/a" one
+    save_by_vim "$D/b" two
+    for way in "--mount=$M1" "--mount=$QFS_ROOT/d3" --token-file=token; do
+        saves -n 1 --json | json 'j["revision"], j["undo_revision"]' >expected
+        : >followed
+        "$QUORUMFS" log "$way" "$T/conf" --saves -f -n 1 --json >>followed 3>&- &
+        jobs+=("$!")
+        wait_until 60 test -s followed
+        save_by_vim "$M2/$T/conf/c" three
+        saves -n 1 --json | json 'j["revision"], j["undo_revision"]' >>expected
+        wait_until 60 grep -E "\"revision\": ?$(sed -n '$s/ .*//p' expected)," followed
+        # On a busy machine, the beginning of a save may get an entry too.
+        json 'j["revision"], j["undo_revision"]' <followed | sed -n '1p;$p' | diff expected -
+        kill "${jobs[-1]}"
+    done
+}
+
+@test "a user sees the saves of files that they may not read" {
+    chmod 600 "$D/a"
+    save_by_vim "$D/a" secret
+    as_user log --saves "$D" -n 1 >seen 2>&1
+    same entry "$(sed 1,2d seen)" "    put      $T/conf/a"
+}
+
+@test "a compaction inside a save leaves the rest of it" {
+    local first
+    save_by_vim "$D/a" new
+    first=$(saves -n 1 --json | json 'j["first_revision"]')
+    quorumfs compact "$first" --mount "$M1"
+    same 'revision to go back to' "$(saves --json | json 'j["undo_revision"]')" "$first"
+    saves -p 2>&1 | grep 'has been compacted'
+}
+
+@test "nobody is named as the writer when a lease has expired" {
+    quorumfs put "$D/brief" 1 --ttl 2s
+    wait_until 60 test ! -e "$D/brief"
+    saves -n 1 | grep -E '^revision [0-9]+  [^ ]+  \(expired '
+    quorumfs log "$D" -n 1 | grep -F 'quorumfs[0]' # as scripts know it
+}
