@@ -34,7 +34,7 @@ mapfile -t became < <(sed 's/ *$//' "$tmp/lines")
 
 wanted=('announce backup check compact config control diff follow get help init invite join lease lock log ls member migrate mount move-leader protect publish put remove restore rm rollback rollout serve status stop token version wait watch' help 'help mount move-leader' 'mount data' 'mount --reads cached leased linearizable local' 'mount --reads=local'
     'mount -o ro,reads=local,insecure=no yes' 'mount --tls-ca cert' 'init data --quota 2G'
-    [11]='log --follow --json --last --mount --no-pager --patch --since --token-file --via' 'publish -n cert' 'check cert' 'log --json cert' 'lock db -- ls cert'
+    [11]='log --follow --json --last --mount --no-pager --patch --revisions --saves --since --token-file --via' 'publish -n cert' 'check cert' 'log --json cert' 'lock db -- ls cert'
     'init data --join-file cert' 'invite --read-only --reader --reads' 'stop --end-holders --keep-mount --mount' 'publish --undo cert'
     'init data --closed no yes' 'member remove rotate-key' 'member add --uses'
     'token revoke rotate' 'token revoke web7' 'config set log-level debug' 'lease revoke web1' 'control health leases/'
