@@ -3,12 +3,30 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "store/base/units.h"
+
+int64_t lag_limit_ns(int64_t timeout_ms)
+{
+    return MAX(timeout_ms, LAG_LIMIT_MIN_MS) * MS;
+}
+
+void lag_note_missed(struct lag *lag, uint64_t index)
+{
+    lag->missed = MAX(lag->missed, index);
+}
+
+bool lag_is_behind(const struct lag *lag, uint64_t applied)
+{
+    return applied < MAX(lag->overdue, lag->missed);
+}
+
 void lag_note(struct lag *lag, uint64_t committed, int64_t now_ns, int64_t limit_ns)
 {
     struct lag_sample *samples = lag->samples;
 
     lag->committed = committed;
     lag->overdue = MIN(lag->overdue, committed);
+    lag->missed = MIN(lag->missed, committed);
     for (unsigned i = 0; i < lag->n_samples; i++)
         samples[i].index = MIN(samples[i].index, committed);
     while (lag->n_samples > 0 && now_ns - samples[0].at_ns > limit_ns) {

@@ -85,7 +85,6 @@ struct standing {
     char urls[REPLICA_URLS_SIZE]; /* replica_tell_urls */
     char diverged[160];      /* "": no; else which index no majority agrees on */
     struct lag lag;
-    uint64_t missed;         /* up to this index the others have committed while we did not hear them */
 
     /* Raft loop. */
     int64_t told_ns;         /* when we last told the others */

@@ -69,6 +69,7 @@ void relay__leave_parent(struct relay *n, const char *why)
 static void take_news(struct relay *n, const Qfs__Beat *beat)
 {
     n->news.leader = beat->leader;
+    n->news.may_be_old = beat->may_be_old;
     if (beat->rooted || beat->upto > n->news.upto)
         n->news.upto = beat->upto; /* a parent that pauses still hears how far the top is */
     if (!beat->rooted)

@@ -53,6 +53,7 @@ struct relay_news {  /* what a top tells all below it */
     uint64_t upto;            /* the top has the log up to here */
     struct relay_point point; /* on which a majority of the voters agrees */
     uint64_t writable;        /* as in a Beat */
+    bool may_be_old;          /* likewise */
 };
 
 struct relay_sum { /* of some readers */
@@ -215,6 +216,7 @@ struct relay {
     unsigned spare;          /* more, for those that find no other parent */
     uint32_t forget_after_s; /* a reader tells that to the members */
     unsigned off;            /* tests: enum relay_rule */
+    bool awaits_news;        /* a reader: its children are to doubt the age of its beats */
     uint64_t random;
 
     uint64_t upto;          /* all entries up to here are at this node */
