@@ -63,6 +63,7 @@ RISKS = (
     "fault/(copies|clocks|space|tokens)",
     "cluster/(linear|serializable|leases|locks|resume)-timed",
     "cluster/lockstorm",
+    "cluster/behind-timed",
     "fault/gray",
     "services/(patch_day-timed|path_units|watch_suites)",
     "jobs/(events|pairs)",
