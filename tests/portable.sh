@@ -20,7 +20,7 @@ make_chroot() { # make_chroot SUITE
     chroot_make "$root" "$1"
     # The coreutils of Debian 13 need libcrypto for checksums only.
     rm -f "$root"/usr/lib/*/lib{fuse3,raft,lz4,uv,sqlite3,ssl,crypto,protobuf-c,xxhash,inih}.so*
-    rm -f "$root"/usr/lib/*/lib{json-c,archive,nghttp2,http_parser}.so*
+    rm -f "$root"/usr/lib/*/lib{json-c,archive,nghttp2,llhttp}.so*
 }
 
 prepare_chroot() {

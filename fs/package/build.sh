@@ -9,7 +9,7 @@ install_packages() {
     local programs=(dpkg-dev file git bats rpm) libraries
     mapfile -t libraries < <(sed -n '/^packages=(/,/)/p' examples/quickstart.sh |
         grep -oE 'lib[a-z0-9-]+-dev')
-    libraries+=(libhttp-parser-dev libcmocka-dev)
+    libraries+=(libcmocka-dev)
     programs+=(cmake ninja-build protobuf-c-compiler lowdown uthash-dev "$compiler")
     dpkg --add-architecture "$architecture"
     apt-get -qq update --error-on=any

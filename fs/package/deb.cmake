@@ -19,8 +19,13 @@ if(QFS_PORTABLE)
     set(CPACK_DEBIAN_PACKAGE_DEPENDS fuse3)
 endif()
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "attr, inotify-tools, python3, rsync, sqlite3") # for the examples
+if(QFS_BUILT_USING) # cpack has no variable for this field, so it follows the value of another one
+    list(JOIN QFS_BUILT_USING ", " built_using)
+    string(APPEND CPACK_DEBIAN_PACKAGE_SUGGESTS "\nStatic-Built-Using: ${built_using}")
+endif()
 
 set(CPACK_QFS_STATIC_RAFT ${QFS_STATIC_RAFT}) # for finish.cmake
+set(CPACK_QFS_LLHTTP_FOLDER ${LLHTTP_FOLDER})
 
 # The unit names the program by its path. So the prefix must be the real one while files are installed, and the staging directory DESTDIR.
 set(CPACK_SET_DESTDIR ON)

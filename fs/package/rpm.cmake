@@ -6,6 +6,7 @@ set(CPACK_RPM_PACKAGE_VENDOR "quorumfs maintainers")
 set(CPACK_RPM_PACKAGE_DESCRIPTION "${CPACK_PACKAGE_DESCRIPTION}")
 set(CPACK_RPM_PACKAGE_AUTOREQPROV no) # it would ask for the interpreters of the examples
 set(CPACK_RPM_PACKAGE_REQUIRES "fuse3, glibc >= ${QFS_GLIBC}")
+list(JOIN QFS_BUNDLED ", " CPACK_RPM_PACKAGE_PROVIDES)
 set(CPACK_PACKAGE_RELOCATABLE OFF)
 set(CPACK_RPM_SPEC_MORE_DEFINE "%define _build_id_links none")
 

@@ -3,5 +3,4 @@
 target_sources(qfs_portable PRIVATE ${PROJECT_SOURCE_DIR}/fs/mount/host/static.c)
 target_link_options(qfs_portable INTERFACE -static-pie
     LINKER:--wrap=getpwuid,--wrap=getpwuid_r,--wrap=getpwnam,--wrap=getpwnam_r,--wrap=getgrnam,--wrap=getgrnam_r,--wrap=getgrouplist)
-list(APPEND QFS_LINKED_IN libc6)
 string(APPEND QFS_PLATFORM -static)

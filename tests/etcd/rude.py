@@ -288,7 +288,7 @@ def pipeline() -> None:
     )
     said = rest_of(sock)
     expect("answers", (said[:12], said.count(b"200 OK"), said[-3:]), (b"HTTP/1.1 501", 51, b"ok\n"))
-    sock = connect()  # llhttp and http-parser differ in these by default
+    sock = connect()  # parsers of HTTP differ in these by default
     sock.sendall(
         b"GET /livez HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nEmpty:\r\n\r\n"
         b"GET /livez HTTP/1.1\nHost: x\n\n"

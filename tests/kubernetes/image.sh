@@ -48,15 +48,15 @@ make_libraries() { build "$1" --target libraries; }
 libraries() { echo "$(cached libraries "$(<"$examples/Containerfile")" make_libraries)/image.tar"; }
 
 with() {
-    local container from version libraft
+    local container from version library
     from=$(libraries) version=${4:-$("$1" --version | awk '{ print $2; exit }')}
     examples=${3:-$source_tree}/examples/container
     mkdir "$2/build" && cd "$2/build"
     container=$(engine from -q "docker-archive:$from")
     engine copy -q "$container" "$1" /usr/bin/quorumfs
-    libraft=$(ldd "$1" | awk '/libraft/ { print $3 }') # which releases up to 0.6.0 load
-    [ -z "$libraft" ] ||
-        engine copy -q "$container" "$(realpath "$libraft")" "/usr/lib/${libraft##*/}"
+    for library in $(ldd "$1" | awk '/libraft|libhttp_parser/ { print $3 }'); do # of earlier releases
+        engine copy -q "$container" "$(realpath "$library")" "/usr/lib/${library##*/}"
+    done
     engine copy -q "$container" "$examples"/{entrypoint,supervise,member}.sh /
     [ ! -e "$examples/kubernetes" ] || engine copy -q "$container" "$examples/kubernetes" /kubernetes
     engine config --entrypoint '["/entrypoint.sh"]' "$container"
@@ -71,7 +71,8 @@ of() {
     tag=$(dpkg-deb -f "$1" Version)
     mkdir "$2/build" && cd "$2/build"
     dpkg-deb -x "$1" files
-    build "$2" --build-context "build=$PWD/files"
+    build "$2" --build-context "build=$PWD/files" --build-arg LIBRARIES= \
+        --label "org.quorumfs.static-built-using=$(dpkg-deb -f "$1" Static-Built-Using)"
     cd "$2"
     rm -rf build
 }

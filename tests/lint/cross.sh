@@ -17,7 +17,6 @@ fetch_libraries() {
     open_suite bookworm
     mapfile -t wanted < <(sed -n '/^packages=(/,/)/p' "$root/examples/quickstart.sh" |
         grep -oE '[a-z0-9-]+-dev')
-    wanted+=(libhttp-parser-dev)
     mapfile -t needed < <(apt_here install -s --no-install-recommends "${wanted[@]}" |
         awk '$1 == "Inst" { print $2 }')
     unpack "${needed[@]}"

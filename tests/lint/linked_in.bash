@@ -10,8 +10,8 @@ tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 
 mapfile -t ours < <(find "$build"/{fs,replica,store} -name '*.a')
-mapfile -t theirs < <(grep -oP '[a-z0-9_-]+(?=:lib[a-z0-9-]+-dev)' "$recipe" | sed 's/.*/-l:lib&.a/')
-theirs+=(${4:+"-L$4"} -l:libraft.a)
+mapfile -t theirs < <(grep -oP '[a-z0-9_-]+(?=:lib[a-z0-9-]+-dev)' "$root/fs/package/libraries.cmake" | sed 's/.*/-l:lib&.a/')
+theirs+=(${4:+"-L$4"} ${5:+"-L$5"} -l:libraft.a -l:libllhttp.a)
 
 link_in() { # link_in ARGUMENT of cc...: makes $tmp/program
     cc -D_GNU_SOURCE -I "$root" -o "$tmp/program" "$main" "$root/fs/mount/host/portable.c" \

@@ -37,6 +37,9 @@ if [[ $(readelf -d "$root/usr/bin/quorumfs") == *libraft* ]]; then
 else
     grep -q '^Files: libraft/' "$root/usr/share/doc/quorumfs/copyright" || die "the licence of libraft is missing"
 fi
+declared=$(dpkg-deb -f "$deb" Static-Built-Using)
+linked_in=$("$root/usr/bin/quorumfs" version --verbose | sed -nE 's/.* linked in +(.+) (.+)/\1 (= \2)/p')
+[[ -n $declared && ${declared//, /$'\n'} == "$linked_in" ]] || die "the package declares \"$declared\", and the program: $linked_in"
 version=$(dpkg-deb -f "$deb" Version)
 [ "$("$root/usr/bin/quorumfs" --version)" = "quorumfs $version" ] || die "the program is not of version $version"
 zcat "$root/usr/share/doc/quorumfs/changelog.gz" | head -1 | grep -qF "quorumfs ($version)" || die "fs/package/changelog does not begin with version $version"

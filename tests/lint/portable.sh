@@ -1,6 +1,6 @@
 #!/bin/bash
-# portable.sh ROOT MAIN BUILD [RAFT]: the object file MAIN, the libraries of any BUILD and the libraft
-# in the folder RAFT, linked as for the preset `portable`, need only symbols of the glibc that the
+# portable.sh ROOT MAIN BUILD [RAFT LLHTTP]: the object file MAIN, the libraries of any BUILD and those
+# in these two folders, linked as for the preset `portable`, need only symbols of the glibc that the
 # manual promises.
 set -euo pipefail
 # shellcheck source=tests/lint/linked_in.bash

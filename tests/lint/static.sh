@@ -1,5 +1,5 @@
 #!/bin/bash
-# static.sh ROOT MAIN BUILD RAFT: links a build without sanitizers as the preset `static` would, and
+# static.sh ROOT MAIN BUILD RAFT LLHTTP: links a build without sanitizers as the preset `static` would, and
 # runs platform/static.sh with it. The arguments are those of portable.sh.
 set -euo pipefail
 # shellcheck source=tests/lint/linked_in.bash

@@ -47,6 +47,9 @@ chroot_install "$root" inotify-tools
 rpm --root "$root" --install --nodeps "$rpm"
 [ -s "$root/usr/share/man/man8/quorumfs.8.gz" ]
 [ -s "$root/usr/share/doc/quorumfs/licences/libfuse3-3" ]
+declared=$(rpm -qp --provides "$rpm" | grep '^bundled' | sort)
+linked_in=$("$root/usr/bin/quorumfs" version --verbose | awk '$3 == "linked" { print "bundled(" $1 ") = " $2 }' | sort)
+[ "$declared" = "$linked_in" ] || die "the rpm declares $declared, and the program $linked_in"
 try
 rpm --root "$root" --erase quorumfs
 [ ! -e "$root/usr/bin/quorumfs" ]

@@ -60,7 +60,7 @@ portable() {
     cmake --build --preset portable
 }
 
-rm -rf build/libraft-* /etc/apt/*/quorumfs-libraft* # of an earlier run
+rm -rf build/lib{raft,llhttp}-* /etc/apt/*/quorumfs-libraft* # of an earlier run
 add_vendor
 before=$(apt_settings)
 [ "$suite" = bookworm ] || add_remains

@@ -215,13 +215,6 @@ int help_run(struct client *c)
     return 0;
 }
 
-int help_version(struct client *c)
-{
-    (void)c;
-    printf("quorumfs %s\n", QFS_VERSION);
-    return 0;
-}
-
 /* ---- Completion ---- */
 
 static void list_settings(const char *before, const char *after)

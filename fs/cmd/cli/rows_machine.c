@@ -250,8 +250,12 @@ const struct command rows_machine[] = {
      .run = help_version,
      .task = TASK_LEARN,
      .flags = COMMAND_ANY_WORDS,
-     .usage = "",
+     .max_words = 1,
+     .usage = "[--verbose]",
      .summary = "Prints the version.",
+     .text = "With --verbose it also names each library, and whether that is linked in. For a "
+             "shared one it shows the version at the time of the build: your package manager "
+             "knows today's.\n",
      .example = "quorumfs version"},
 
     {.name = "__complete",
