@@ -34,14 +34,15 @@ packages_of_ci=(libhttp-parser-dev liblz4-dev linux-libc-dev-arm64-cross linux-l
     clang-format clang-tidy shellcheck shfmt black mypy pyflakes3 lintian dpkg-dev file
     man-db groff-base bash-completion make patch systemd libarchive-tools cpio xz-utils
     qemu-system-x86 xfsprogs btrfs-progs prometheus nginx faketime iptables psmisc mmdebstrap
-    golang-go nodejs default-jre-headless ca-certificates-java gawk mawk patchelf nftables)
+    golang-go nodejs default-jre-headless ca-certificates-java gawk mawk patchelf nftables
+    haproxy tinyproxy-bin)
 if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
     packages_of_ci+=(libfuse2 libraft-dev)
 else
     packages_of_ci+=(libfuse2t64 binutils-gold)
 fi
 packages_of_hunt=(clang libclang-rt-14-dev gcc-aarch64-linux-gnu libc6-dev-arm64-cross
-    apache2 bind9 bind9-utils dnsmasq-base haproxy buildah podman podman-compose
+    apache2 bind9 bind9-utils dnsmasq-base buildah podman podman-compose
     netavark aardvark-dns containerd runc containernetworking-plugins openssh-client secilc)
 
 # The earlier releases that tests run. A compiler beside the tests would slow their daemons down.

@@ -5,6 +5,7 @@
 
 #include <stdbool.h>
 
+#include "replica/net/address.h"
 #include "replica/net/pki.h"
 #include "replica/net/trust.h"
 #include "store/base/buf.h"
@@ -16,6 +17,16 @@ int tls_side_new(const struct keys *k, const struct pki *p, struct tls_side **ou
 void tls_side_free(struct tls_side *s);                        /* connections live on; NULL is fine */
 
 int tls_new(const struct tls_side *s, bool server, struct tls **out);
+/* A client that offers `protocol` by ALPN, and sends the host of `server` as the server name, unless that is in digits. */
+int tls_new_client(const struct tls_side *s, const struct address *server, const char *protocol, struct tls **out);
+void tls_accept_protocol(struct tls *t, const char *protocol); /* for a server, before it is fed; borrowed for its life */
+bool tls_has_protocol(const struct tls *t);                    /* both sides have agreed on one */
+
+enum { TLS_RECORD_MAX = 5 + 16384 };
+enum tls_offer { TLS_OFFERS_NOT, TLS_OFFERS, TLS_OFFER_INCOMPLETE };
+/* Whether a connection that begins with these bytes is that of tls_new_client with `protocol`. It costs no handshake. */
+enum tls_offer tls_find_offer(const uint8_t *bytes, size_t len, const char *protocol);
+
 /* For a client whose side was made with `k` NULL, before it is fed. It has sent its first message by then, so the server works meanwhile. */
 int tls_use_keys(struct tls *t, const struct keys *k, const struct pki *p);
 void tls_free(struct tls *t);

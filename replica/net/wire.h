@@ -59,8 +59,7 @@ void wire_own_text(const struct wire *c, char *out, size_t size);  /* this end's
 
 /* Takes a connection that waits at `server`. It is to be sealed, begun or closed. QE_NOMEM: it still waits. */
 int wire_accept(uv_stream_t *server, struct wire **out);
-/* If that byte has come as the first, reads it, and returns a second descriptor of the socket. Else -1. */
-int wire_take_if_first(struct wire *c, char byte);
+int wire_socket(const struct wire *c); /* borrowed, to look at what has come before wire_begin; -1: it has none */
 /* Before wire_begin: the other side may speak TLS or not, and is answered alike. QE_NOMEM */
 int wire_seal(struct wire *c, const struct tls_side *side, bool server);
 void wire_begin(struct wire *c, const struct wire_hooks *hooks); /* begins to read */

@@ -1,20 +1,16 @@
-#include <errno.h>
-#include <netdb.h>
 #include <openssl/crypto.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "replica/join/authority.h"
-#include "replica/net/address.h"
-#include "replica/net/listen.h"
 #include "replica/tokens/caller_internal.h"
+#include "replica/tokens/dial.h"
 #include "replica/tokens/life.h"
+#include "replica/tokens/proxy.h"
 #include "store/base/fds.h"
 
-enum { CONNECT_MS = 3000, DEPART_MS = 5000 };
+enum { DEPART_MS = 5000 };
 
 int caller_fail(struct token_caller *c, int err, const char *text, struct buf *why)
 {
@@ -38,7 +34,7 @@ static int move_on(struct token_caller *c, struct buf *why)
 {
     struct talk *ch = &c->talk;
     const bool sends = talk_unsent(ch) > 0;
-    const char *text = "the connection has broken";
+    const char *text = TALK_BROKEN;
     int err = await(c, ch->fd, sends ? POLLOUT : POLLIN, c->patience_ms);
 
     if (err == QE_INTR && c->is_asking) { /* the connection stays, but only for a last report */
@@ -46,7 +42,7 @@ static int move_on(struct token_caller *c, struct buf *why)
         return err;
     }
     if (err)
-        return caller_fail(c, err, err == QE_INTR ? "interrupted" : "it does not answer", why);
+        return caller_fail(c, err, err == QE_INTR ? "interrupted" : TALK_SILENT, why);
     err = sends ? talk_flush(ch) : talk_receive(ch, &text);
     return err ? caller_fail(c, err, text, why) : 0;
 }
@@ -56,7 +52,7 @@ static int send_call(struct token_caller *c, const Qfp__Call *call, struct buf *
     int err = c->talk.fd < 0 ? QE_IO : talk_send(&c->talk, &call->base);
 
     if (err)
-        return caller_fail(c, err, "the connection has broken", why);
+        return caller_fail(c, err, TALK_BROKEN, why);
     while (!err && talk_unsent(&c->talk) > 0)
         err = move_on(c, why);
     return err;
@@ -89,90 +85,6 @@ int caller_exchange(struct token_caller *c, const Qfp__Call *call, Qfp__Answer *
 }
 
 /* ---- Connecting ---- */
-
-/* Returns a socket that has sent its first byte, or -1 with errno. */
-static int dial_one(const struct token_caller *c, const struct addrinfo *a)
-{
-    const int fd = socket(a->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    int error = fd < 0 || connect(fd, a->ai_addr, a->ai_addrlen) ? errno : 0;
-    socklen_t len = sizeof error;
-
-    if (error == EINPROGRESS) {
-        const int err =
-            await(c, fd, POLLOUT, c->patience_ms < CONNECT_MS ? c->patience_ms : CONNECT_MS);
-
-        if (err || getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len))
-            error = err == QE_INTR ? EINTR : ETIMEDOUT;
-    }
-    /* It leaves together with the first bytes of TLS. */
-    if (!error && send(fd, &(char){LISTEN_PART_BYTE}, 1, MSG_MORE | MSG_NOSIGNAL) != 1)
-        error = errno;
-    if (error && fd >= 0)
-        close(fd);
-    errno = error;
-    return error ? -1 : fd;
-}
-
-static int dial(struct token_caller *c, const char *address, bool is_lasting, struct buf *why)
-{
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
-    struct addrinfo *list = NULL;
-    const struct addrinfo *x;
-    uint32_t n = 0;
-    struct address a;
-    const int rv =
-        address_parse(address, &a) ? EAI_NONAME : getaddrinfo(a.host, a.port, &hints, &list);
-    int error = 0;
-
-    if (rv) {
-        buf_printf(why, ADDRESS_UNRESOLVED ": ");
-        return caller_fail(c, QE_IO, gai_strerror(rv), why);
-    }
-    for (x = list; x; x = x->ai_next)
-        n++;
-    /* A lasting name may stand for all members, and its first address for one that hangs. */
-    x = list;
-    for (uint32_t skip = is_lasting && n ? arc4random() % n : 0; x && skip > 0; skip--)
-        x = x->ai_next;
-    for (; x && n-- > 0 && c->talk.fd < 0 && error != EINTR; x = x->ai_next ? x->ai_next : list) {
-        c->talk.fd = dial_one(c, x);
-        if (!error || !address_error_is_local(errno))
-            error = errno;
-    }
-    freeaddrinfo(list);
-    if (error == ETIMEDOUT)
-        return caller_fail(c, QE_TIMEDOUT, strerror(error), why);
-    return error ? caller_fail(c, error == EINTR ? QE_INTR : QE_IO, strerror(error), why) : 0;
-}
-
-static int begin_tls(struct token_caller *c, const struct access_token *token,
-                     const struct pki *pki, struct buf *why)
-{
-    struct tls_side *side = NULL;
-    struct tls *tls = NULL;
-    struct keys keys = {0};
-    int err = tls_side_new(NULL, NULL, &side);
-
-    if (!err)
-        err = tls_new(side, false, &tls);
-    tls_side_free(side);
-    if (!err)
-        talk_open(&c->talk, c->talk.fd, tls);
-    if (!err)
-        err = talk_flush(&c->talk);
-    if (!err)
-        err = keys_of_secret(&keys, token->secret);
-    if (!err)
-        err = keys_certify(&keys, &(struct keys_name){.member = 0}, NULL);
-    if (!err)
-        err = tls_use_keys(tls, &keys, pki);
-    keys_fini(&keys);
-    if (err)
-        return caller_fail(c, err, qfs_strerror(err), why);
-    while (!err && !tls_is_up(tls))
-        err = move_on(c, why);
-    return err;
-}
 
 static int judge_member(struct token_caller *c, const struct token_members *m,
                         const struct pki *pki, const struct token_member *member, struct buf *why)
@@ -259,32 +171,64 @@ static int greet(struct token_caller *c, struct access_token *token, struct buf 
     return err;
 }
 
+static int connect_once(struct token_caller *c, struct access_token *token,
+                        const struct dial_request *request, struct token_route *route,
+                        struct buf *why)
+{
+    int err = dial_member(request, route, &c->talk, why);
+
+    if (!err)
+        err = judge_member(c, &token->members, request->pki, request->member, why);
+    return err ? err : greet(c, token, why);
+}
+
+/* A private address may be that of another machine in the proxy's network, or in ours. So if a
+ * stranger answers on one route, the other one is tried. */
+static int connect_by_any_route(struct token_caller *c, struct access_token *token,
+                                struct dial_request request, struct token_route *route,
+                                struct buf *why)
+{
+    int err = connect_once(c, token, &request, route, why);
+
+    if (err != QE_PERM || !request.proxy)
+        return err;
+    buf_printf(why, "%s", route->is_proxied ? " (through the proxy), and directly: " : ", and ");
+    if (route->is_proxied)
+        request.proxy = NULL;
+    else
+        request.skips_direct = true;
+    return connect_once(c, token, &request, route, why);
+}
+
+static const char *proxy_for(const struct token_network *network, const char *address)
+{
+    struct address target;
+
+    if (!*network->proxy || address_parse(address, &target))
+        return NULL;
+    return proxy_applies(network->no_proxy, &target) ? network->proxy : NULL;
+}
+
 int token_caller_connect(struct access_token *token, const struct token_member *member,
-                         const struct replica_tls *tls, const char *path,
+                         const struct token_network *network, const char *path,
                          struct token_waiting waiting, struct token_caller **out, struct buf *why)
 {
     struct token_caller *c = calloc(1, sizeof *c);
+    struct dial_request request = {.member = member,
+                                   .secret = token->secret,
+                                   .waiting = waiting,
+                                   .proxy = proxy_for(network, member->address)};
     struct pki *pki = NULL;
     int err;
 
     if (!c)
         return QE_NOMEM;
-    *c = (struct token_caller){.talk.fd = -1,
-                               .cancel_fd = waiting.cancel_fd,
-                               .patience_ms = waiting.handshake_ms ? waiting.handshake_ms
-                                                                   : waiting.patience_ms};
-    err = path && !(c->path = strdup(path)) ? QE_NOMEM : pki_read(tls, &pki, why);
+    *c = (struct token_caller){
+        .talk.fd = -1, .cancel_fd = waiting.cancel_fd, .patience_ms = waiting.patience_ms};
+    err = path && !(c->path = strdup(path)) ? QE_NOMEM : pki_read(&network->tls, &pki, why);
+    request.pki = pki;
     if (!err)
-        err = dial(c, member->address, !member->id, why);
-    if (!err)
-        err = begin_tls(c, token, pki, why);
-    if (err == QE_TIMEDOUT && waiting.handshake_ms)
-        err = QE_AGAIN;
-    c->patience_ms = waiting.patience_ms;
-    if (!err)
-        err = judge_member(c, &token->members, pki, member, why);
-    if (!err)
-        err = greet(c, token, why);
+        err = connect_by_any_route(c, token, request, network->route, why);
     pki_free(pki);
     if (err)
         token_caller_close(c);

@@ -38,16 +38,30 @@ struct token_caller_put {
 };
 
 struct token_waiting {
-    int cancel_fd;    /* may be -1 */
-    int patience_ms;  /* how long a member may be silent */
-    int handshake_ms; /* a shorter limit until TLS is up, which gives QE_AGAIN; 0: none */
+    int cancel_fd;      /* may be -1 */
+    int patience_ms;    /* how long a member may be silent */
+    int handshake_ms;   /* a shorter limit until TLS is up, which gives QE_AGAIN; 0: none */
+    int other_route_ms; /* the same for reaching it by one route, when the other one has failed */
+};
+
+/* How the last connection was made. The next one tries that first. It begins as zeros. */
+struct token_route {
+    bool is_proxied;
+    bool sends_first_byte; /* as members before 0.10.0 need it */
+    bool has_worked;
+};
+
+struct token_network {
+    struct replica_tls tls;
+    const char *proxy, *no_proxy; /* as HTTPS_PROXY and NO_PROXY; may be "" */
+    struct token_route *route;
 };
 
 /* `path` is what it follows, or NULL. The token's members become those that
  * the member names. A `member` with the id 0 is a lasting address: there an unknown member is
  * accepted if it proves that it has the token's file. */
 int token_caller_connect(struct access_token *token, const struct token_member *member,
-                         const struct replica_tls *tls, const char *path,
+                         const struct token_network *network, const char *path,
                          struct token_waiting waiting, struct token_caller **out, struct buf *why);
 void token_caller_close(struct token_caller *c); /* NULL is fine */
 int64_t token_caller_until(

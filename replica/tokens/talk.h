@@ -18,9 +18,12 @@ enum {
     TOKEN_WAIT_MAX_MS = 3000, /* of an Ask */
 };
 
+#define TALK_BROKEN "the connection has broken"
+#define TALK_SILENT "it does not answer"
+
 struct talk {
     int fd;          /* owned; -1: it is closed */
-    struct tls *tls; /* owned */
+    struct tls *tls; /* owned; NULL while a proxy is asked for a tunnel */
     struct buf in, out;
     size_t sent; /* of `out` */
 };

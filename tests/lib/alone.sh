@@ -11,6 +11,7 @@ if ! has_capability 21 || ! has_capability 12 || ! command -v ip >/dev/null || !
     exec "$@"
 fi
 export QFS_ALONE=1
+unset https_proxy HTTPS_PROXY # no proxy is in that network
 # shellcheck disable=SC2016 # the inner shell expands it
 exec unshare --mount --net --propagation private -- \
     sh -c 'ip link set lo up && "$0/apart.sh" "$0/own_var_lib.sh" && exec "$@"' "$(dirname "$0")" "$@"

@@ -20,10 +20,11 @@ struct token_conn {
     uint64_t members_sum;        /* of the members that it names */
     bool is_pipe;                /* it can be read only once */
     struct token_caller *caller; /* NULL: there is no connection */
-    uint32_t member;             /* that it leads to */
-    uint32_t preferred;          /* the member to ask before the others; 0: none */
-    unsigned failures;           /* in a row */
-    int err;                     /* of the last one */
+    struct token_route route;
+    uint32_t member;    /* that it leads to */
+    uint32_t preferred; /* the member to ask before the others; 0: none */
+    unsigned failures;  /* in a row */
+    int err;            /* of the last one */
 };
 
 /* Reads the file. Members that were learnt since stay, unless it names other members than before.
