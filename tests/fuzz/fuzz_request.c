@@ -113,6 +113,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         (void)request_list(&r, call->list);
     if (is_allowed && call->kind_case == QFR__REQUEST__KIND_CHANGE)
         (void)request_change(&r, call->change);
+    if (is_allowed && call->kind_case == QFR__REQUEST__KIND_DRY_RUN)
+        (void)request_dry_run(&r, call->dry_run);
     if (call)
         qfr__request__free_unpacked(call, NULL);
     for (size_t i = 0; i < sizeof filters / sizeof *filters; i++) {

@@ -12,7 +12,7 @@ from pathlib import Path
 Fields = list[tuple[int, int | bytes]]
 HELLO, ASK, REPORT, GET, PUT, REQUEST = range(1, 7)
 WELCOME, REFUSAL, LISTING, SAME, CONTENTS, DONE, REPLY = range(1, 8)
-LIST, LOG, AT, CHANGE = range(1, 5)  # of request.proto
+LIST, LOG, AT, CHANGE, HURRIED, DRY_RUN = range(1, 7)  # of request.proto
 KEY_HEAD = bytes.fromhex("302e020100300506032b657004220420")  # of an Ed25519 key in PKCS#8
 
 
@@ -154,8 +154,8 @@ def list_text(path: bytes, revision: int = 0, purpose: int = 0) -> bytes:
     return call_text(LIST, [(1, revision), (2, pack([(1, path), (2, 99)])), (3, 2), (4, purpose)])
 
 
-def change_text(base: int, fields: Fields) -> bytes:
-    return call_text(CHANGE, [(1, base), (2, 7), (3, b"test"), *fields])
+def change_text(base: int, fields: Fields, kind: int = CHANGE) -> bytes:
+    return call_text(kind, [(1, base), (2, 7), (3, b"test"), *fields])
 
 
 def entry(path: bytes, content: bytes = b"x", mode: int = 0o100644) -> tuple[int, bytes]:

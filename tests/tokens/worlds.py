@@ -109,7 +109,9 @@ class World:
         link = wire.entry(b"in/b", rng.choice([b"../yard", b"a/../../yard", b"/x"]), 0o120777)
         field = rng.choice([wire.entry(path), (5, path), (6, path), (11, path), link])
         before = self.outside()
-        error = self.publisher.request(wire.change_text(self.publisher.head(), [field]))[0]
+        head = self.publisher.head()
+        self.record.append(self.publisher.request(wire.change_text(head, [field], wire.DRY_RUN))[0])
+        error = self.publisher.request(wire.change_text(head, [field]))[0]
         assert self.outside() == before and (error or field != link), f"{field!r} got outside"
         self.record.append(error)
 

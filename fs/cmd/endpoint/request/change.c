@@ -29,8 +29,7 @@ static int begin(struct update *u, const struct revision_scope *scopes, size_t n
     struct revision_query query = {.scopes = scopes,
                                    .n_scopes = n_scopes,
                                    .detail = REVISION_HASHES,
-                                   .purpose = c->option[CLIENT_DRY_RUN] ? REVISION_TO_COMPARE
-                                                                        : REVISION_TO_CHANGE};
+                                   .purpose = REVISION_TO_CHANGE};
     const char *message = update_message(c);
     const int status = message ? revision_open_some(c, &query, &u->tree) : OPTS_EXIT_USAGE;
     Qfr__Change *m;
@@ -260,6 +259,28 @@ static int commit(struct update *u, struct patience *patience, int64_t *rev)
         error == ECANCELED ? "the member's answer was lost" : reason);
 }
 
+/* It is a request of its own, since an older member would overlook a flag, and commit. */
+static int check(struct update *u)
+{
+    struct client *c = u->c;
+    Qfr__Request request = QFR__REQUEST__INIT;
+    Qfr__Reply *reply;
+    int error;
+
+    request.kind_case = QFR__REQUEST__KIND_DRY_RUN;
+    request.dry_run = u->change->message;
+    error = exchange_call(c, &request, &reply, NULL);
+    if (!error) {
+        qfr__reply__free_unpacked(reply, NULL);
+        return 0;
+    }
+    if (error != EOPNOTSUPP || c->reason)
+        return refuse(u, error, c->reason ? c->reason : client_strerror(error));
+    client_warn("the member runs an older release, which does not check a dry run, so it may still "
+                "refuse the real one");
+    return 0;
+}
+
 const struct update_ops request_update_ops = {
     .begin = begin,
     .mkdir = make_directory,
@@ -267,6 +288,7 @@ const struct update_ops request_update_ops = {
     .put = put,
     .needs_same = needs_same,
     .stage = stage,
+    .check = check,
     .commit = commit,
     .end = end,
 };
