@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
-# `log --saves` after real programs have saved files on two mounts. The third member has only a socket.
+# `log --saves` after real programs have saved files on two mounts, links to what they save, and dry
+# runs. The third member has only a socket.
 # shellcheck disable=SC2016,SC2153,SC2154
 load ../lib/harness
 load ../lib/cluster
@@ -174,6 +175,81 @@ os.rename(f.name, sys.argv[1])' "$D/a" "$M2/$T/conf/b"
     quorumfs compact "$first" --mount "$M1"
     same 'revision to go back to' "$(saves --json | json 'j["undo_revision"]')" "$first"
     saves -p 2>&1 | grep 'has been compacted'
+}
+
+@test "log, diff and rollback follow a link that lies outside the tree" {
+    ln -s "$D" outer
+    ln -s outer chain
+    save_by_sed "$D/a" new
+    for path in "$S/outer" ./chain outer; do
+        same log "$(quorumfs log --mount "$M1" "$path")" "$(quorumfs log "$D")"
+        same diff "$(quorumfs diff --mount "$M1" "$began" "$path")" "$(quorumfs diff "$began" "$D")"
+    done
+    quorumfs rollback "$S/chain"
+    diff -r good "$D"
+    rm -r "$D"
+    quorumfs log "$S/outer/a" | grep delete
+    quorumfs rollback "$S/outer" "$began"
+    diff -r good "$D"
+    ln -s "$S/good" "$T" # a link that leads elsewhere does not hide a path of the tree
+    same 'a path of the tree' "$(quorumfs log --mount "$M1" "$T")" "$(quorumfs log "$M1/$T")"
+    ln -s loop loop
+    ends_with 1 'is not on a quorumfs mount' quorumfs log ./loop
+}
+
+@test "they name the target of a link inside the tree, if that has changed" {
+    local before way command
+    ln -s a "$D/link"
+    before=$(revision)
+    same 'before any change' "$(quorumfs log "$D/link" -n 1 2>&1 >/dev/null)" ''
+    save_by_vim "$D/link" new
+    for way in "--mount=$M1" "--mount=$QFS_ROOT/d3" --token-file=token; do
+        for command in log diff "diff $before" "rollback $before"; do
+            # shellcheck disable=SC2086
+            quorumfs $command "$T/conf/link" "$way" >printed 2>warnings
+            grep "is a symbolic link.* name \".*$T/conf/a\" for that" warnings
+        done
+    done
+    same 'since the change' "$(quorumfs diff head "$D/link" 2>&1)" ''
+    quorumfs rollback "$D/link" 2>&1 | grep 'is a symbolic link'
+    same target "$(head -1 "$D/a")" new
+}
+
+@test "after rm -r, rollback prints the command that brings everything back" {
+    rm -r "$D"
+    quorumfs rollback "$D" 2>warnings
+    eval "$(sed -n 's/.*to undo all of them: //p' warnings)"
+    diff -r good "$D"
+}
+
+@test "rollback says once that it cannot see the lease of a file" {
+    chown 1234 "$D"
+    install -m 600 good/a "$D/closed"
+    as_user rollback "$D" 2>&1 | tee warnings
+    same warnings "$(grep -c 'without a lease' warnings)" 1
+}
+
+@test "a dry run is refused where the real one is, and changes nothing" {
+    local way options
+    quorumfs token create "$T-reads" --history "$T" -o reads --mount "$M1" 2>/dev/null
+    began=$(revision)
+    cp -r good linked && ln -s /etc/hostname linked/absolute
+    cp -r good setuid && chmod u+s setuid/a
+    for options in -n ''; do
+        # shellcheck disable=SC2086
+        set -- $options "$T/conf"
+        ends_with 1 'have to be relative' quorumfs publish --token-file token linked "$@"
+        ends_with 1 'setuid or setgid' quorumfs publish --token-file token setuid "$@"
+        ends_with 1 'lacks the right --publish' quorumfs publish --token-file reads good "$@"
+        ends_with 1 'permission denied' as_user publish --mount "$M1" linked "$@"
+    done
+    echo new >good/a
+    for way in "--mount=$M1" "--mount=$QFS_ROOT/d3" --token-file=token; do
+        same output "$(quorumfs publish good "$T/conf" -n --now "$way" 2>&1)" "changed  $T/conf/a
+dry run: 0 to add, 1 to change, 0 to remove"
+        quorumfs publish "$D/b" "$T/conf/b" -n --now "$way"
+    done
+    same revision "$(revision)" "$began"
 }
 
 @test "nobody is named as the writer when a lease has expired" {

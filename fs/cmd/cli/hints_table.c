@@ -98,8 +98,8 @@ const struct hint hints_of_commands[] = {
     {"revision|rev|rev-parse|current|index|get revision",
      "quorumfs control revision prints the current revision"},
     {"tag|bookmark|pin|label|mark|checkpoint|savepoint",
-     "mkdir MOUNTPOINT/.quorum/bookmarks/NAME names the current revision, but does not stop "
-     "quorumfs compact"},
+     "mkdir MOUNTPOINT/.quorum/bookmarks/NAME notes the current revision in its file revision, "
+     "whose number you can give as REV. It does not stop quorumfs compact"},
     {"branch|switch|merge|rebase|stash|cherry-pick|bisect|fork",
      "there are no branches: change a copy of the directory, and apply it with quorumfs publish "
      "SRC DEST"},

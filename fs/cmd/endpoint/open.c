@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "fs/cmd/base/path.h"
+#include "fs/cmd/base/symlinks.h"
 #include "fs/cmd/base/trees.h"
 #include "fs/cmd/endpoint/mount/mount.h"
 #include "fs/cmd/endpoint/request/request.h"
@@ -54,6 +55,48 @@ int endpoint_open(struct client *c, const char *path, bool follow, const char **
     else if (!named || !socket_open(c, named))
         return path ? mount_open_path(c, path, follow, out) : mount_open(c, NULL);
     return status || !path ? status : request_find_path(c, path, out);
+}
+
+static const char *tree_of(struct client *c, const char *absolute)
+{
+    const char *inside;
+
+    return absolute ? trees_locate(c, absolute, &inside) : NULL;
+}
+
+static const char *read_outer_link(struct client *c, const char *path, void *has_link)
+{
+    const char *target = tree_of(c, path) ? NULL : symlinks_read(c, path);
+
+    *(bool *)has_link |= target != NULL;
+    return target;
+}
+
+/* Where the links outside the tree lead, also if that path has been removed. NULL: they do not lead
+ * into the tree that is meant, or need no help. */
+static const char *follow_outer_links(struct client *c, const char *path)
+{
+    const char *named = c->option[CLIENT_MOUNT], *here = *path == '/' ? "" : path_absolute(c, ".");
+    const char *target, *mount, *meant;
+    bool has_link = false;
+
+    if (!here || tree_of(c, path_resolve(c, path, false)))
+        return NULL;
+    target =
+        symlinks_follow_by(c, client_format(c, "%s/%s", here, path), read_outer_link, &has_link);
+    mount = has_link && *target ? tree_of(c, target) : NULL;
+    meant = mount && named ? tree_of(c, path_resolve(c, named, true)) : mount;
+    return meant && trees_are_same(c, mount, meant) ? target : NULL;
+}
+
+int endpoint_open_through_links(struct client *c, const char **path, const char **out)
+{
+    const bool is_local = *path && **path && !endpoint_takes_token(c, *path);
+    const char *target = is_local ? follow_outer_links(c, *path) : NULL;
+
+    if (target)
+        *path = target;
+    return endpoint_open(c, *path, false, out);
 }
 
 int endpoint_open_member(struct client *c)

@@ -9,6 +9,9 @@
  * "a/b"; the root is "", which is also what a NULL `path` means. `follow`: if it ends in a symbolic
  * link, the target is meant. Only a mount follows links. */
 int endpoint_open(struct client *c, const char *path, bool follow, const char **out);
+/* The same without `follow`, but a link that lies outside the tree and leads into it is followed.
+ * *path is replaced then by the path behind that link. */
+int endpoint_open_through_links(struct client *c, const char **path, const char **out);
 /* For a command that takes no token. --mount may name a data directory. */
 int endpoint_open_member(struct client *c);
 /* For a command about the whole cluster that takes a token too. */

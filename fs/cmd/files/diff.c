@@ -1,5 +1,6 @@
 /* `quorumfs diff`. The log between the two revisions says where to look. */
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "fs/cmd/base/pager.h"
@@ -7,6 +8,7 @@
 #include "fs/cmd/endpoint/open.h"
 #include "fs/cmd/endpoint/revision.h"
 #include "fs/cmd/files/last_change.h"
+#include "fs/cmd/files/link_target.h"
 #include "fs/cmd/files/patch.h"
 
 struct diff_words {
@@ -72,10 +74,13 @@ int client_diff(struct client *c)
     struct diff_words w;
     int64_t old_rev = 0, new_rev = 0;
     int status = take_words(c, &w);
+    const bool has_path_last = w.path && w.path == c->words[1];
 
     p.skips_swap_files = !w.old_rev;
     if (!status)
-        status = endpoint_open(c, w.path, false, &p.path);
+        status = endpoint_open_through_links(c, &w.path, &p.path);
+    if (!status && !w.old_rev)
+        link_target_warn(c, w.path, p.path, 0, 0);
     if (!status)
         status = find_range(c, &w, p.path, &old_rev, &new_rev);
     if (!status)
@@ -83,7 +88,7 @@ int client_diff(struct client *c)
     if (!status)
         status = patch_touch_between(&p, old_rev, new_rev);
     if (!status && !p.touched && (status = revision_knows_path(c, p.path, old_rev)) &&
-        w.path == c->words[1] && w.path && !w.new_rev && revision_is_spelled(c, w.path)) {
+        has_path_last && !w.new_rev && revision_is_spelled(c, w.path)) {
         /* `diff 40 43`: there is no file of that name, so it is the second revision. */
         buf_clear(c->why);
         p.path = "";
@@ -93,6 +98,8 @@ int client_diff(struct client *c)
     }
     if (!status)
         status = pager_begin(c);
+    if (!status && w.old_rev)
+        link_target_warn(c, w.path, p.path, MIN(old_rev, new_rev), MAX(old_rev, new_rev));
     if (!status)
         status = patch_print(&p, old_rev, new_rev);
     patch_clear(&p);

@@ -10,6 +10,7 @@
 #include "fs/cmd/endpoint/open.h"
 #include "fs/cmd/files/copy.h"
 #include "fs/cmd/files/last_change.h"
+#include "fs/cmd/files/link_target.h"
 #include "fs/cmd/files/owner.h"
 #include "fs/cmd/files/pending.h"
 #include "fs/cmd/files/save_list.h"
@@ -244,13 +245,15 @@ static int open_named_revision(struct copy *p)
 
     if (!status)
         status = old_path_check(p->c, p->c->words[0], p->path, p->source_rev);
-    if (!status)
-        warn_of_unfinished_save(p);
-    return status ? status : open_source(p);
+    if (status)
+        return status;
+    link_target_warn(p->c, p->c->words[0], p->path, p->source_rev, 0);
+    warn_of_unfinished_save(p);
+    return open_source(p);
 }
 
 /* Names what stays, although the user may take it for a part of the last change. */
-static void warn_of_rest(const struct last_change *last, const char *earlier)
+static void warn_of_rest(const struct copy *p, const struct last_change *last, const char *earlier)
 {
     if (earlier)
         client_warn("these revisions of the minute before are not undone: %s", earlier);
@@ -262,10 +265,13 @@ static void warn_of_rest(const struct last_change *last, const char *earlier)
         client_warn("\"%s\" comes back as it was written just before its rename; if it is a "
                     "temporary file, remove it",
                     last->temporary);
-    if (last->writer)
-        client_warn("this undoes only the last of several changes by one process (%s); the earlier "
-                    "ones came after revision %" PRId64,
-                    last->writer, last->before_writer);
+    if (!last->writer)
+        return;
+    client_warn("this undoes only the last of several changes by one process (%s); the earlier "
+                "ones came after revision %" PRId64,
+                last->writer, last->before_writer);
+    client_warn("to undo all of them: %s",
+                endpoint_how_to_undo(p->c, p->path, last->before_writer));
 }
 
 static int open_last_change(struct copy *p)
@@ -276,6 +282,8 @@ static int open_last_change(struct copy *p)
     struct earlier_changes earlier = {0};
     int status = last_change_find(c, p->path, &last, &earlier);
 
+    if (!status)
+        link_target_warn(c, c->words[0], p->path, 0, 0);
     if (!status && last.before)
         status = old_path_check(c, c->words[0], p->path, last.before);
     if (status)
@@ -307,7 +315,7 @@ static int open_last_change(struct copy *p)
                                     .head = head,
                                     .assumed = earlier.names ? earlier.before : last.before});
     if (!status)
-        warn_of_rest(&last, earlier.names);
+        warn_of_rest(p, &last, earlier.names);
     if (!status)
         status = patch_touch_between(&p->touched, last.before, head);
     patch_touch_parents(&p->touched);
@@ -319,7 +327,7 @@ int client_rollback(struct client *c)
 {
     struct copy p = {.c = c, .source = {.root = -1, .top = ""}};
     int64_t timeout_ns = 0;
-    int status = endpoint_open(c, c->words[0], false, &p.path);
+    int status = endpoint_open_through_links(c, &c->words[0], &p.path);
 
     if (!status)
         status = take_wait_options(&p, &timeout_ns);
