@@ -1,17 +1,9 @@
 # Completion for bash, with the package bash-completion. `quorumfs __complete` lists the commands and
-# what each takes (fs/cmd/cli/help.h). The values of settings come from `quorumfs help settings`.
+# what each takes (fs/cmd/cli/help.h). Settings and their values come from `quorumfs __suggest`.
 
-# _quorumfs_values HELP NAME: what a setting may be, if these are some words, or else its default; `FILE` if it is a file
-_quorumfs_values() {
-    local text
-    text=$(awk -v name="$2" '/^ ? ?[^ ]|^$/ { on = $1 == name } on { $1 = $1; printf " %s", $0 }' <<<"$1")
-    if [[ $text =~ \ (([a-z]+,\ )*)([a-z]+)\ or\ ([a-z]+)(;|$) ]]; then
-        echo "${BASH_REMATCH[1]//,/} ${BASH_REMATCH[3]} ${BASH_REMATCH[4]}"
-    elif [[ $text == *' path of a file'* ]]; then
-        echo FILE
-    elif [[ $text =~ \;\ default\ (.*) ]]; then
-        echo "${BASH_REMATCH[1]}"
-    fi
+# _quorumfs_settable PROGRAM [NAME]: what `config set` takes next; `FILE` if it is a file
+_quorumfs_settable() {
+    "$1" __suggest config set "${@:2}" '' | sed '1s/^files$/FILE/; 1{/^words$/d}; s/\t.*//'
 }
 
 _quorumfs_mounts() {
@@ -53,10 +45,11 @@ _quorumfs_kind() {
         SUBCOMMAND) allowed=$("$1" __complete) ;;
         USER) allowed=$(compgen -u | grep -xE '[[:alnum:]._-]+') ;;
         READER) allowed=$(_quorumfs_readers) ;;
-        VALUE) allowed=$(_quorumfs_values "$("$1" help settings)" "${3#--}") ;;
+        VALUE) allowed=$(_quorumfs_settable "$1" "${3#--}") ;;
         SETTING)
             case ${#given[@]}:${given[0]-} in
-                0: | 1:get | 1:set) allowed=$("$1" config 2>/dev/null | cut -d' ' -f1) ;;
+                1:set) allowed=$(_quorumfs_settable "$1") ;;
+                0: | 1:get) allowed=$("$1" config 2>/dev/null | cut -d' ' -f1) ;;
                 1:* | 2:set) _quorumfs_kind "$1" VALUE "${given[-1]}" ;;
             esac
             ((${#given[@]})) || allowed+=' list get set'

@@ -32,7 +32,7 @@ packages_of_mounts=(bats attr inotify-tools iproute2 netbase util-linux mount pr
 packages_of_ci=(libhttp-parser-dev liblz4-dev linux-libc-dev-arm64-cross linux-libc-dev-amd64-cross
     etcd-server python3-etcd3 python3-lmdb python3-yaml python3-fusepy
     clang-format clang-tidy shellcheck shfmt black mypy pyflakes3 lintian dpkg-dev file
-    man-db groff-base bash-completion make patch systemd libarchive-tools cpio xz-utils
+    man-db groff-base bash-completion zsh fish make patch systemd libarchive-tools cpio xz-utils
     qemu-system-x86 xfsprogs btrfs-progs prometheus nginx faketime iptables psmisc mmdebstrap
     golang-go nodejs default-jre-headless ca-certificates-java gawk mawk patchelf nftables
     haproxy tinyproxy-bin)

@@ -26,7 +26,8 @@ END
 lines=('' he 'help mo' 'mount da' 'mount --reads ' 'mount --reads=lo' 'mount -o ro,reads=local,insecure=' 'mount --tls-ca c'
     'init data --quota ' 'init --' 'mount -o ' 'log --' 'publish -n c' 'check c' 'log --json c' 'lock db -- ls c' 'init data --join-file c'
     'invite --re' 'stop --' 'publish --undo c' 'init data --closed ' 'member r' 'member add --u'
-    'token r' 'token revoke ' 'config set log-level d' 'lease revoke ' 'control ' 'control leases/' 'member add -o c')
+    'token r' 'token revoke ' 'config set log-level d' 'lease revoke ' 'control ' 'control leases/' 'member add -o c'
+    'config set ')
 { printf 'quorumfs %s\e*\n' "${lines[@]}"; echo exit; } |
     TERM=dumb INPUTRC=/dev/null timeout 60 script -qec "bash --noprofile --rcfile '$tmp/rc' -i" /dev/null >"$tmp/log" || true
 mapfile -t became < <(sed 's/ *$//' "$tmp/lines")
@@ -38,7 +39,8 @@ wanted=('announce backup check compact config control diff follow get help init 
     'init data --join-file cert' 'invite --read-only --reader --reads' 'stop --end-holders --keep-mount --mount' 'publish --undo cert'
     'init data --closed no yes' 'member remove rotate-key' 'member add --uses'
     'token revoke rotate' 'token revoke web7' 'config set log-level debug' 'lease revoke web1' 'control health leases/'
-    'control leases/web1/' 'member add -o cert')
+    'control leases/web1/' 'member add -o cert'
+    'config set closed election-timeout etcd-keys heartbeat level log-level max-value quota retain session-ttl')
 for i in "${!wanted[@]}"; do
     [ "${became[i]}" = "${wanted[i]}" ] || { echo "\"${lines[i]}\" becomes \"${became[i]}\" and not \"${wanted[i]}\""; bad=1; }
 done

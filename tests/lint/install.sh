@@ -13,6 +13,7 @@ check() {
     for f in bin/quorumfs share/man/man5/quorumfs.5 share/man/man7/quorumfs.7 share/man/man8/quorumfs.8 share/doc/quorumfs/README.md share/doc/quorumfs/LICENSE \
         share/doc/quorumfs/examples/quickstart.sh sbin/mount.fuse.quorumfs lib/systemd/system/quorumfs@.service \
         share/man/man7/quorumfs-{etcd,concepts,rare,releases}.7 lib/systemd/system/quorumfs-{join@.timer,users@.target} \
+        share/zsh/site-functions/_quorumfs share/fish/vendor_completions.d/quorumfs.fish \
         share/bash-completion/completions/quorumfs share/man/man8/mount.fuse.quorumfs.8; do
         [ -e "$at/$f" ] || { echo "$f was not installed below $1"; exit 1; }
     done

@@ -73,6 +73,9 @@ for topic in "${topics[@]}" settings; do
         continue
     fi
     read -ra words <<<"$topic"
+    page=$("$quorumfs" help "${words[@]}" | sed -nE 's/^For the manual, see "man (.) (.*)"\.$/\2(\1)/p')
+    [ "$topic" = settings ] || grep -qE "^<!-- generated:.* ${words[0]} " "$(grep -lF "# $page:" fs/manual/*.md)" ||
+        complain "\"help $topic\" does not name the page that describes it"
     entries=$(entries_of_help "${words[@]}" | without_markup)
     while read -r entry; do
         [[ $reference == *"$entry"* ]] || complain "the manual lacks this of \"help $topic\": $entry"

@@ -19,6 +19,7 @@ deb=$(echo "$tmp"/quorumfs_*.deb) root=$tmp/root
 dpkg-deb -x "$deb" "$root"
 
 for f in bin/quorumfs sbin/mount.fuse.quorumfs lib/systemd/system/quorumfs@.service share/bash-completion/completions/quorumfs \
+    share/zsh/vendor-completions/_quorumfs share/fish/vendor_completions.d/quorumfs.fish \
     share/man/{man5/quorumfs.5,man7/quorumfs.7,man8/quorumfs.8,man8/mount.fuse.quorumfs.8}.gz \
     share/doc/quorumfs/{README.md,copyright,changelog.gz,examples/quickstart.sh}; do
     [ -e "$root/usr/$f" ] || die "the package lacks usr/$f"

@@ -161,6 +161,13 @@ os.copy_file_range(os.open("f", os.O_RDONLY), os.open("copy", os.O_WRONLY | os.O
     ends_with 1 'Permission denied' as_user config "$MNT" set log-level debug
 }
 
+@test "without arguments it shows the help, and fails as a wrong usage" {
+    local status=0
+    quorumfs >"$S/out" 2>"$S/said" || status=$?
+    same 'status and output' "$status $(<"$S/out")" '2 '
+    same help "$(sed '$d' "$S/said")" "$(quorumfs help)"
+}
+
 @test "a terminal gets at most 80 columns, and colour unless NO_COLOR is set" {
     local seen
     echo 1 >f && echo 2 >f

@@ -11,7 +11,7 @@ setup_file() {
     cluster_file 3
     allow_log 'parts: |control: '
     member_stop 3
-    CLUSTER_SIZE=2 # the harness looks after those with a mount
+    export CLUSTER_SIZE=2 # the harness looks after those with a mount
     "$QUORUMFS" serve "$QFS_ROOT/d3" --etcd off &>"$QFS_ROOT/served" 3>&- &
     export SERVER=$!
     wait_until 60 quorumfs ls --mount "$QFS_ROOT/d3"

@@ -48,13 +48,15 @@ struct command {
     int (*run)(struct client *c);     /* returns the exit status */
     int (*arrange)(struct client *c); /* puts the words where `run` expects them; may be NULL */
     enum command_task task;
-    unsigned flags;                       /* enum command_flag */
-    int max_words;                        /* a word is an argument that is no option */
+    const char *page; /* of section 7 of the manual that describes it; NULL: quorumfs(8) does */
+    unsigned flags;   /* enum command_flag */
+    int max_words;    /* a word is an argument that is no option */
     const char *needed[CLIENT_WORDS_MAX]; /* names of the words that it cannot do without */
-    const char *completes; /* what TAB offers as a word: see fs/quorumfs.bash; NULL: files */
-    const char *usage;     /* a line for each form */
-    const char *summary;   /* one sentence, for a line of the overview */
-    const char *text;      /* paragraphs above the options; may be NULL */
+    const char
+        *completes;    /* what TAB offers as a word: see suggest.c, fs/quorumfs.bash; NULL: files */
+    const char *usage; /* a line for each form */
+    const char *summary; /* one sentence, for a line of the overview */
+    const char *text;    /* paragraphs above the options; may be NULL */
     struct command_option options[COMMAND_OPTIONS_MAX];
     const char *notes;   /* paragraphs below the options; may be NULL */
     const char *example; /* a line for each */

@@ -135,6 +135,12 @@ static void put_examples(struct buf *out, const char *lines)
     }
 }
 
+static void put_page(struct buf *out, const char *page)
+{
+    buf_printf(out, "\nFor the manual, see \"man %d %s\".\n", page ? 7 : 8,
+               page ? page : "quorumfs");
+}
+
 static void put_command(struct buf *out, const struct command *command)
 {
     const struct command_option *option;
@@ -152,6 +158,7 @@ static void put_command(struct buf *out, const struct command *command)
         buf_printf(out, "\n");
         put_paragraphs(out, command->notes);
     }
+    put_page(out, command->page);
     if (command->example) {
         buf_printf(out, "\nExample:\n");
         put_examples(out, command->example);
@@ -164,7 +171,9 @@ static void put_group(struct buf *out, const char *group)
     for (const struct command *one = NULL; (one = commands_next(one));)
         if (commands_subcommand(one, group))
             put_entry(out, one->name, one->summary);
-    buf_printf(out, "\n\"quorumfs help %s SUBCOMMAND\" describes one.\n\nExample:\n", group);
+    buf_printf(out, "\n\"quorumfs help %s SUBCOMMAND\" describes one.\n", group);
+    put_page(out, NULL);
+    buf_printf(out, "\nExample:\n");
     for (const struct command *one = NULL; (one = commands_next(one));)
         if (commands_subcommand(one, group))
             put_examples(out, one->example);
@@ -192,6 +201,15 @@ void help_overview(struct buf *out)
                "Some commands have further ones, which their help lists.\n"
                "Leases, locks, watches and history are files too: cat /mnt/q/.quorum/README\n"
                "For the manual, see \"man 7 quorumfs\".\n");
+}
+
+void help_print_overview(FILE *to)
+{
+    struct buf text = {0};
+
+    help_overview(&text);
+    fputs(buf_cstr(&text), to);
+    buf_fini(&text);
 }
 
 int help_run(struct client *c)

@@ -3,6 +3,8 @@
 #ifndef QFS_FS_HELP_H
 #define QFS_FS_HELP_H
 
+#include <stdio.h>
+
 #include "fs/cmd/base/client.h"
 
 int help_run(struct client *c);
@@ -19,5 +21,6 @@ int help_complete(struct client *c);
 /* These append what `quorumfs help` and `quorumfs help settings` print. */
 void help_overview(struct buf *out);
 void help_settings(struct buf *out);
+void help_print_overview(FILE *to);
 
 #endif

@@ -221,7 +221,7 @@ const struct hint hints_of_commands[] = {
     {"ui|web|gui|shell|console|repl|browse",
      "there is no such command: the mount is the interface, so begin with ls MOUNTPOINT"},
     {"completion",
-     "completion for bash is installed with the program; if your shell has not loaded it, source "
+     "completion for bash, zsh and fish is installed with the program; if bash lacks it, source "
      "share/bash-completion/completions/quorumfs, below /usr or /usr/local"},
     {"man|manual|docs|commands|doc|tutorial|examples|howto", "the manual begins at quorumfs(7)"},
     {"bugreport|report|support|support-bundle",

@@ -79,6 +79,7 @@ const struct command rows_cluster[] = {
     {.name = "token",
      .run = client_token,
      .task = TASK_CLUSTER,
+     .page = "quorumfs-tokens",
      .flags = NAME_FLAGS,
      .max_words = 2,
      .needed = {"create, list, update, rotate or revoke"},

@@ -3,6 +3,7 @@
 #include "fs/cmd/cli/help.h"
 #include "fs/cmd/datadir/init.h"
 #include "fs/cmd/cli/rows.h"
+#include "fs/cmd/cli/suggest.h"
 #include "fs/cmd/daemon/start.h"
 
 #define CLUSTER_OPTION \
@@ -213,6 +214,7 @@ const struct command rows_machine[] = {
     {.name = "migrate",
      .run = client_migrate,
      .task = TASK_DATA,
+     .page = "quorumfs-etcd",
      .max_words = 2,
      .needed = {"OLD", "NEW"},
      .usage = "OLD NEW [--once] [--replace] [--to-etcd] [OPTION]...",
@@ -264,6 +266,12 @@ const struct command rows_machine[] = {
      .max_words = 2,
      .usage = "[COMMAND]",
      .summary = "Lists the commands, or what one of them takes, for the completion of a shell."},
+
+    {.name = "__suggest",
+     .run = suggest_run,
+     .flags = COMMAND_ANY_WORDS | COMMAND_HIDDEN,
+     .usage = "[ARGUMENT]... BEGINNING",
+     .summary = "Lists what may stand at the end of a command line, for a shell."},
 
     {0},
 };

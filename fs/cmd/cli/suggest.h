@@ -1,0 +1,17 @@
+/* What may stand at the end of a command line, for the completion of a shell. It comes from the
+ * tables of commands and of settings. No member is asked, so TAB never waits for a cluster. */
+#ifndef QFS_FS_CMD_CLI_SUGGEST_H
+#define QFS_FS_CMD_CLI_SUGGEST_H
+
+#include "fs/cmd/base/client.h"
+
+/* `quorumfs __suggest ARGUMENT... BEGINNING` prints one of these lines:
+ *
+ *   files, directories   the shell knows these
+ *   command N            another command begins behind so many arguments
+ *   words                each further line has one, perhaps with a tab and a description
+ *
+ * The shell leaves out the words that do not have the BEGINNING. Returns the exit status. */
+int suggest_run(struct client *c);
+
+#endif
