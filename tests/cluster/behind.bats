@@ -74,7 +74,7 @@ filter() {
 # Each beat then comes behind just those entries of which it tells.
 @test "a reader whose small changes queue up in the network is not healthy" {
     throttle 2 128kbit
-    for ((i = 0; i < 400; i++)); do write_bytes "f$((i % 10))" 4k && nap 0.1; done 3>&- &
+    for ((i = 0; i < 400; i++)); do write_bytes "f$((i % 10))" 8k && nap 0.1; done 3>&- &
     job=$!
     QFS_NAP=0.2 wait_until 40 is_behind r2
 }
