@@ -142,6 +142,36 @@ successor() {
     becomes jobs next cat said
 }
 
+@test "--end-holders spares a process whose open file only has the name of a locked one" {
+    mkdir "$M1/$T.d"
+    write_on 1 "$T.d/$T" old
+    actor_start A
+    A open 3 "$M2/$T.d/$T" r
+    job exit flock "$M2/$T"
+    "$QUORUMFS" stop --end-holders 60s "$M2"
+    on 2 daemon_gone 0
+    A open 4 /dev/null r
+}
+
+@test "--end-holders finds a holder behind a bind mount with another name" {
+    touch other
+    job exit unshare --mount sh -c 'mount --bind "$0" other && exec 9<other && flock 9 && exec "$@"' "$M2/$T"
+    successor "$T"
+    [[ $("$QUORUMFS" stop --end-holders 60s "$M2") == *"(pid $(<pid))"* ]]
+    on 2 daemon_gone 0
+    becomes jobs next cat said
+}
+
+@test "--end-holders finds the holders of a named lock and of a deleted file" {
+    job exit sh -c 'exec 9>"$0" && exec "$@"' "$M2/.quorum/locks/$T"
+    mv pid named
+    job exit sh -c 'exec 9<"$0" && flock 9 && rm "$0" && exec "$@"' "$M2/$T"
+    "$QUORUMFS" stop --end-holders 60s "$M2" >said
+    on 2 daemon_gone 0
+    grep -F "(pid $(<named))" said
+    grep -F "(pid $(<pid))" said
+}
+
 @test "--end-holders refuses a bad time and --keep-mount" {
     fails_with 'for --end-holders' "$QUORUMFS" stop --end-holders soon "$M2"
     fails_with 'exclude each other' "$QUORUMFS" stop --end-holders 1s --keep-mount "$M2"

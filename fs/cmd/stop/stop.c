@@ -161,9 +161,11 @@ static int stop_and_end_holders(struct client *c, const struct daemon *daemon, c
 {
     struct holder_search search = {.device = device, .locks = own_locks(c), .daemon = daemon->pid};
     const int holders_s = (int)MIN(grace_ns / SECOND + SPARE_S, INT_MAX);
-    const int status = daemon_signal(c, daemon, search.locks.n ? holders_s : 0);
     bool have_ended;
+    int status;
 
+    stop_holders_read_inodes(c, &search);
+    status = daemon_signal(c, daemon, search.locks.n ? holders_s : 0);
     if (status)
         return status;
     await_detach(endpoint_name(c), device);

@@ -2,8 +2,8 @@
  *
  * The process that has asked for a lock is not enough: in `exec 9>FILE; flock 9` it has ended, and
  * flock(1) leaves the work to its child. So a holder is each process that has such a file open,
- * with all its descendants. Files are recognized by their device and their name, since a lookup
- * would need a majority, and a container sees other paths. */
+ * with all its descendants. Files are recognized by their device and their inode, since a
+ * container sees other paths. */
 #ifndef QFS_FS_CMD_STOP_STOP_HOLDERS_H
 #define QFS_FS_CMD_STOP_STOP_HOLDERS_H
 
@@ -12,11 +12,15 @@
 struct holder_search {
     const char *device; /* of the mount: "MAJOR:MINOR" */
     struct listed_holders locks;
+    const uint64_t *inodes; /* of those, ascending; NULL: the daemon does not tell them */
+    size_t n_inodes;
     /* 0: it has ended. While it runs, it is spared. So are the jobs of `quorumfs lock`, which end
      * with their own grace when it stops. */
     pid_t daemon;
 };
 
+/* Fills in `inodes`, while the daemon still answers. */
+void stop_holders_read_inodes(struct client *c, struct holder_search *search);
 /* Sends SIGTERM, and SIGKILL after `grace_ns`. False: a holder still runs, and has been named. */
 bool stop_holders(const struct holder_search *search, int64_t grace_ns);
 
