@@ -101,6 +101,45 @@ c.inotify_add_watch(c.inotify_init(), sys.argv[1].encode(), 2) >= 0 or sys.exit(
     refuses_programs 'not permitted'
 }
 
+# hide_mount_point: a disk comes late, above $MNT, and has a directory of that name.
+hide_mount_point() { mount -t tmpfs tmpfs "${MNT%/*}" && mkdir "$MNT"; }
+
+@test "a placeholder that a later disk hides does not count" {
+    local MNT=$S/disk/q
+    mkdir -p "$MNT"
+    quorumfs protect "$MNT"
+    hide_mount_point
+    quorumfs protect "$MNT"
+    fails_with 'not connected' ls "$MNT"
+    umount -l "$S/disk"
+    hide_mount_point
+    QUORUMFS_UNIT=yes fails_with 'does not exist' quorumfs mount "$DIR" "$MNT" -o nocreate,protect
+    fails_with 'not connected' ls "$MNT"
+    umount -l "$S/disk"
+    umount "$MNT"
+    chattr -i "$MNT"
+}
+
+@test "a restart mounts a tree anew that a later disk hides" {
+    local MNT=$S/disk/q pid
+    mkdir -p "$MNT"
+    allow_log 'cannot be reused'
+    daemon_start -o linger=60s
+    save "$MNT/f" kept
+    pid=$(daemon_pid)
+    hide_mount_point
+    echo "$pid" >"$MNT.pid"
+    fails_with 'no quorumfs is mounted' quorumfs status "$MNT"
+    kill -HUP "$pid"
+    daemon_gone 0
+    daemon_start
+    holds "$MNT/f" 'kept\n'
+    kill "$(daemon_pid)"
+    daemon_gone 0
+    umount "$S/disk"
+    umount "$MNT"
+}
+
 @test "above the placeholder, a subscriber still tells a stop from a crash" {
     local examples=$BATS_TEST_DIRNAME/../../examples case signal daemon_status subscriber_status
     quorumfs protect "$MNT"

@@ -125,6 +125,32 @@ def a_stop_ends_a_restart_that_waits_for_a_close(machine: Machine) -> None:
     assert set(state.split()) == {"inactive", "success"}, state
 
 
+def a_late_disk_hides_nothing(machine: Machine) -> None:
+    """The disk comes after the placeholder: first before the network, and then after it."""
+    waits = "Type=oneshot\nExecStart=sh -c 'until [ -e /run/%N ]; do sleep 0.1; done'"
+    machine.add_service("disk", "[Unit]\nDefaultDependencies=no", waits)
+    machine.add_service("network", "[Unit]\nBefore=network-online.target", waits)
+    machine.call("systemctl disable late-network old new")
+    machine.run("systemctl enable network")
+    machine.write("/etc/fstab", "tmpfs /mnt tmpfs nofail,x-systemd.requires=disk.service 0 0\n")
+    for is_network_first in (False, True):
+        machine.reboot()
+        machine.wait_for("systemctl is-active basic.target")
+        assert DEAD in machine.call("ls /mnt/q").stderr
+        if is_network_first:
+            machine.run("touch /run/network && systemctl start network-online.target")
+            assert machine.run(STATE) == "inactive\n", "the daemon has not waited for the disk"
+        machine.run("touch /run/disk && systemctl start mnt.mount")
+        if not is_network_first:
+            machine.wait_for(f"ls /mnt/q 2>&1 | grep '{DEAD}'")
+        machine.run("touch /run/network && systemctl start quorumfs@q")
+        machine.run("grep first /mnt/q/app/config && systemctl stop quorumfs@q")
+        assert DEAD in machine.call("ls /mnt/q").stderr, "the tree looks empty after a stop"
+    machine.run("rm /etc/fstab && systemctl disable network")
+    machine.reboot()
+    machine.wait_for("grep first /mnt/q/app/config")
+
+
 def another_mount_point(machine: Machine) -> None:
     command = "quorumfs mount -f -o protect /var/lib/quorumfs/b /srv/b"
     machine.write(
@@ -148,10 +174,14 @@ def removal_leaves_no_placeholder(machine: Machine) -> None:
     assert not machine.ask("systemctl start quorumfs@missing")
     machine.run("systemctl stop quorumfs@missing")
     assert DEAD in machine.call("ls /mnt/missing").stderr
+    machine.run("mkdir /mnt/foreign /mnt/off /var/lib/quorumfs/off")
+    machine.run("chattr +i /mnt/foreign /mnt/off")
     machine.run("dpkg -r quorumfs && ls /mnt/missing /mnt/q/app/config")
     machine.run("systemctl stop quorumfs@q")
     assert DEAD in machine.call("ls /mnt/q").stderr
     machine.run("dpkg -P quorumfs && ls /mnt/q")
+    machine.run("rmdir /mnt/q /mnt/missing /mnt/off")
+    assert not machine.ask("rmdir /mnt/foreign")
 
 
 STEPS = (
@@ -161,6 +191,7 @@ STEPS = (
     boot_and_shutdown_keep_their_order,
     a_path_unit_hears_the_next_daemon,
     a_stop_ends_a_restart_that_waits_for_a_close,
+    a_late_disk_hides_nothing,
     another_mount_point,
     a_mistyped_name_hides_no_files,
     removal_leaves_no_placeholder,

@@ -16,13 +16,14 @@ struct search {
 static void keep(struct search *s, const struct mount_line *m)
 {
     s->found = *m;
+    s->found.table = NULL;
     s->found.point = client_format(s->c, "%s", m->point);
     s->found.root = client_format(s->c, "%s", m->root);
 }
 
 static bool is_whole_tree(const struct mount_line *m)
 {
-    return !strcmp(m->type, MOUNTS_OUR_TYPE) && !strcmp(m->root, "/");
+    return !strcmp(m->type, MOUNTS_OUR_TYPE) && !strcmp(m->root, "/") && !mounts_is_hidden(m);
 }
 
 static bool note_innermost(void *data, const struct mount_line *m)
@@ -30,7 +31,7 @@ static bool note_innermost(void *data, const struct mount_line *m)
     struct search *s = data;
 
     if (path_is_within(s->path, strcmp(m->point, "/") ? m->point : "") &&
-        (!s->found.point || strlen(m->point) >= strlen(s->found.point)))
+        (!s->found.point || strlen(m->point) >= strlen(s->found.point)) && !mounts_is_hidden(m))
         keep(s, m);
     return false;
 }
@@ -66,9 +67,9 @@ const char *trees_locate(struct client *c, const char *absolute, const char **in
     *inside =
         path_absolute(c, client_format(c, "%s/%s", s.found.root, absolute + strlen(s.found.point)));
     ++*inside;
-    if (!is_whole_tree(&s.found))
+    if (strcmp(s.found.root, "/") != 0)
         (void)mounts_each(note_same_tree, &s);
-    return is_whole_tree(&s.found) ? s.found.point : NULL;
+    return strcmp(s.found.root, "/") ? NULL : s.found.point;
 }
 
 const char *trees_mount_of(struct client *c, const char *absolute)

@@ -140,7 +140,7 @@ static bool note_cover(void *data, const struct mount_line *m)
 {
     struct cover_search *s = data;
 
-    if (!strcmp(m->point, s->mountpoint) && strcmp(m->type, MOUNTS_OUR_TYPE) != 0)
+    if (mounts_is_on(m, s->mountpoint) && strcmp(m->type, MOUNTS_OUR_TYPE) != 0)
         s->is_covered = !strcmp(m->type, MOUNTS_DOWN_TYPE);
     return false; /* a later mount may hide it */
 }

@@ -69,7 +69,7 @@ static bool count_one(void *data, const struct mount_line *line)
 {
     struct attempt *a = data;
 
-    a->n_there += !strcmp(line->point, a->mount->target);
+    a->n_there += mounts_is_on(line, a->mount->target);
     return false;
 }
 

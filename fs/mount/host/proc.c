@@ -178,7 +178,7 @@ static bool note_mount(void *data, const struct mount_line *m)
 {
     struct find *f = data;
 
-    if (strcmp(m->point, f->mountpoint))
+    if (!mounts_is_on(m, f->mountpoint))
         return false;
     snprintf(f->dev, 32, "%u:%u", m->major, m->minor);
     snprintf(f->type, 64, "%s", m->type);
