@@ -4,7 +4,10 @@
  * runs. With a silent name server, both would make a restart outlast the member's session.
  *
  * While there is no answer, further threads ask too, and the first result counts. Otherwise a query
- * that is lost in a short cut would keep a member away for long enough to lose its locks. */
+ * that is lost in a short cut would keep a member away for long enough to lose its locks.
+ *
+ * A lookup that is canceled goes on, and the next one of that address takes its answer. So a caller
+ * may turn to other names at once, and still reaches one whose resolver is slow. */
 #ifndef QFS_REPLICA_NET_LOOKUP_H
 #define QFS_REPLICA_NET_LOOKUP_H
 

@@ -92,9 +92,6 @@ struct relay_host {
     size_t (*others)(void *data, struct relay_peer *out, size_t max);
     /* relay_connected or relay_closed follows. NULL: that one cannot be the parent. */
     struct relay_link *(*connect)(void *data, const struct relay_peer *to);
-    /* `limit_ms` have passed since `connect`. Returns how much longer the attempt may take, because
-     * the resolver's time does not count. May be NULL. */
-    int64_t (*extend)(void *data, struct relay_link *link, int64_t limit_ms);
     void (*address)(void *data, struct relay_link *link, char *out, size_t size); /* our own */
     bool (*can_take)(void *data);
     /* Checks the entries, keeps them for children and has them applied. QE_CORRUPT: one is damaged.
@@ -282,6 +279,8 @@ void relay_questions_lost(struct relay *n); /* they are asked again with the nex
 
 /* The store has applied the entry `last`. `parent` is the last one, or has the id 0. */
 void relay_start(struct relay *n, uint64_t last, uint32_t crc, const struct relay_peer *parent);
+/* The other side has answered a step of the handshake, so the attempt gets its time again. */
+void relay_connecting(struct relay *n, struct relay_link *link);
 void relay_connected(struct relay *n, struct relay_link *link);
 bool relay_has_way(const struct relay *n); /* to a member that has a leader */
 uint64_t relay_lag(const struct relay *n);

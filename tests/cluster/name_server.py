@@ -2,6 +2,7 @@
 
 127.0.0.53 never answers. 127.0.0.54 gives 10.77.0.1 for each name, until that file is removed.
 127.0.0.55 does the same, but ignores the first socket that asks it for a name.
+None of them answers for a name NAME.test while a file READY.NAME exists.
 """
 
 import select
@@ -35,6 +36,8 @@ def main() -> None:
         for server in select.select([good, lossy], [], [])[0]:
             query, client = server.recvfrom(512)
             name = query[HEADER_BYTES : query.index(0, HEADER_BYTES)]
+            if Path(f"{ready}.{name[1 : 1 + name[0]].decode()}").exists():
+                continue
             if server is good or ignored.setdefault(name, client) != client:
                 server.sendto(answer(query, ready.exists()), client)
 

@@ -167,6 +167,26 @@ lone_member() {
 
 # ---- Running a fleet ----
 
+# bats test_tags=timed
+@test "a reader with a round trip of 800 ms connects, and is healthy" {
+    local port far
+    LONE=l$BATS_TEST_NUMBER port=$(free_port)
+    far=$((port + 32))
+    mkfifo "$S/delay"
+    python3 "$QFS_LIB/delay.py" 400 "$far=$port" <"$S/delay" >"$S/ready" 3>&- &
+    exec 7>"$S/delay"
+    wait_until 10 grep -q ready "$S/ready"
+    q init "$QFS_ROOT/d$LONE" --listen "127.0.0.1:$port" --advertise "127.0.0.1:$far" >/dev/null
+    members_start "$LONE"
+    allow_log 'before it has caught up'
+    INVITER=$LONE QUORUMFS_TIMEOUT=5s readers_add rfar
+    for _ in {1..40}; do
+        write_on "$LONE" f changed
+        same health "$(health_of rfar)" ok
+        nap 0.25
+    done
+}
+
 @test "status sums readers up on a member, and tells a reader's place" {
     local parent
     becomes "readers that are fed" 1 said_by 1 readers_fed

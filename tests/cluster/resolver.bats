@@ -48,7 +48,7 @@ teardown_file() {
 # in between, and the first one would have no majority in the next test.
 teardown() {
     local name
-    for name in r 2; do
+    for name in r 2 first child; do
         ! at 1 test -e "$QFS_ROOT/m$name/.quorum/status" || stop "$name"
     done
     name_servers 127.0.0.54
@@ -61,6 +61,26 @@ teardown() {
     start r
     wait_until 60 has_value r first
     grep -q 'the name server is slow or silent' "$QFS_ROOT/outputr"
+}
+
+# The reader calls the machine that has last fed it before all others.
+@test "one silent name keeps a reader from no other member" {
+    q init "$QFS_ROOT/dfirst" --join "$(q invite "$QFS_ROOT/m1" --reader)" --listen 10.77.0.1:7407 --advertise first.test:7407
+    q init "$QFS_ROOT/dchild" --join "$(q invite "$QFS_ROOT/m1" --reader)" --listen 10.77.0.1:7408
+    start first
+    stop 1
+    start 1 --feeds 1
+    wait_until 60 status_has first 'fed by member 1'
+    start child
+    wait_until 60 status_has child 'fed by reader'
+    stop child
+    stop first
+    touch "$QFS_ROOT/names.first"
+    RES_OPTIONS='timeout:30 attempts:5' start child --timeout 1s
+    at 1 timeout 25 "$QUORUMFS" status "$QFS_ROOT/mchild" --wait
+    stop child
+    stop 1
+    start 1
 }
 
 @test "a slow resolver only delays a join, the check of a joined reader, and a token" {
