@@ -8,7 +8,7 @@ umask 022
 
 # check PREFIX DESTDIR
 check() {
-    local at=$2$1 helper
+    local at=$2$1 helper page
     DESTDIR=$2 cmake --install "$build" --prefix "$1" >"$tmp/log" || { cat "$tmp/log"; exit 1; }
     for f in bin/quorumfs share/man/man5/quorumfs.5 share/man/man7/quorumfs.7 share/man/man8/quorumfs.8 share/doc/quorumfs/README.md share/doc/quorumfs/LICENSE \
         share/doc/quorumfs/examples/quickstart.sh sbin/mount.fuse.quorumfs lib/systemd/system/quorumfs@.service \
@@ -17,9 +17,9 @@ check() {
         share/bash-completion/completions/quorumfs share/man/man8/mount.fuse.quorumfs.8; do
         [ -e "$at/$f" ] || { echo "$f was not installed below $1"; exit 1; }
     done
-    while read -r f; do
-        [ -e "$at/share/doc/quorumfs/$f" ] || { echo "the installed README links to $f, which is missing"; exit 1; }
-    done < <(grep -oP '\]\(\K[^):#]+(?=[)#])' "$at/share/doc/quorumfs/README.md")
+    while IFS=: read -r page f; do
+        [ -e "${page%/*}/$f" ] || { echo "the installed $page links to $f, which is missing"; exit 1; }
+    done < <(grep -oP '\]\(\K[^):#]+(?=[)#])' "$at"/share/doc/quorumfs/{README.md,fs/manual/*.md})
     for f in 5/quorumfs-control-locks.5 7/quorumfs-failures.7 8/quorumfs-{data,follow,token,tree}-commands.8; do
         [ -f "$at/share/man/$(sed -n 's/^\.so //p' "$at/share/man/man$f")" ] || { echo "the released page man$f leads nowhere"; exit 1; }
     done
