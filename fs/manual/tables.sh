@@ -1,5 +1,5 @@
 #!/bin/bash
-# tables.sh [--check]: renews the usage, options, settings and metrics in the pages of the manual.
+# tables.sh [--check]: renews the usage, options, settings, metrics and lists of sections in the pages of the manual.
 # With --check it changes nothing, and fails if a page is out of date.
 #
 # It reads the source, so it needs no build. The preprocessor removes the comments and expands the
@@ -20,7 +20,8 @@ tables=$(sed '/^#include/d' "${sources[@]}" | cc -E -P -w -x c - | awk -f fs/man
 
 status=0
 for page in fs/manual/*.md; do
-    renewed=$(awk -f fs/manual/expand.awk - "$page" <<<"$tables")
+    sections=$(awk -f fs/manual/sections.awk "$page")
+    renewed=$(awk -f fs/manual/expand.awk - "$page" <<<"$tables"$'\n'"$sections")
     if [ "$renewed" = "$(<"$page")" ]; then
         continue
     elif [ $# = 0 ]; then

@@ -143,6 +143,17 @@ renumber() { # renumber OLD_NET NEW_NET
 }
 
 # bats test_tags=slow
+@test "a file whose history is compacted comes back from a backup" {
+    one_member
+    write_greeting hello
+    types 'host1# quorumfs backup backup.db' \
+        'host1# rm /mnt/q/greeting && echo later >/mnt/q/other && quorumfs compact head' \
+        guide.md#get-single-files-from-a-backup
+    reads_greeting 1 hello
+    same "the newer file" "$(at 1 cat /mnt/q/other)" later
+}
+
+# bats test_tags=slow
 @test "a reader is listed and removed" {
     one_member
     types readers.md#add-readers readers.md#see-and-remove-readers

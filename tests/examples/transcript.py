@@ -2,6 +2,7 @@
 
 A STEP is a page like keys.md, a section like keys.md#put-and-get, or one command with its prompt,
 which prepares what the next section needs. The output of such a command is not compared.
+With @host2 behind it, a page or section is typed on that machine.
 ROOT is the directory that lib/manual.bash has set up, and SECONDS the deadline of each command.
 
 In a `console` block, a line like "host1# ls" is a command, and the lines below it are its output.
@@ -225,10 +226,12 @@ def main() -> None:
             if prompt := PROMPT.fullmatch(argument):
                 typist.type("preparing", Step(prompt[1], prompt[2] == "#", prompt[3], ["..."]), {})
                 continue
-            page, _, anchor = argument.partition("#")
+            section, _, machine = argument.partition("@")
+            page, _, anchor = section.partition("#")
             steps = parse(list(console_lines(page, anchor)))
             assert steps, f"{argument} has no transcript"
             for step in steps:
+                step.machine = machine or step.machine
                 typist.type(argument, step, revisions_of.setdefault(page, {}))
     finally:
         for shell in typist.shells.values():
