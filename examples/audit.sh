@@ -5,7 +5,8 @@
 #
 # The script only appends to LOG, whose last line says where to go on. The writer is looked up in the
 # tree as of the revision of the change. If the next changes have been compacted meanwhile, LOG gets
-# one line with the event "lost", and the script goes on with the oldest changes that are left.
+# one line with the event "lost", and the script goes on with the oldest changes that are left. Such
+# a line also names the changes that the restore of a backup has taken back.
 # It waits while the cluster has no majority, and ends with the mount.
 set -euo pipefail
 
@@ -18,12 +19,14 @@ writer() { # writer REVISION PATH: who made its last commit, as of then
     getfattr --absolute-names --only-values -n user.quorum.writer "$quorum/at/$1/$2" 2>/dev/null || echo '?'
 }
 
+logged_revisions() { sed -n 's/^\([0-9]\+\)\t.*/\1/p' -- "$log"; }
+
 # Sets `last` to the last revision in LOG, and counts that revision's changes in `logged`.
 # `may_be_cut` is set if it is of a kind that has several changes: the script may have ended among them.
 read_log() {
     local line event
     [ -z "$(tail -c 1 -- "$log")" ] || echo >>"$log" # a full disk has cut this line
-    last=$(sed -n 's/^\([0-9]\+\)\t.*/\1/p' -- "$log" | tail -n 1) logged=() may_be_cut=
+    last=$(logged_revisions | tail -n 1) logged=() may_be_cut=
     while IFS= read -r line; do
         line=${line%$'\t'*}
         logged[$line]=$((${logged[$line]:-0} + 1))
@@ -43,6 +46,18 @@ choose_start() { # choose_start COMPACTED
     if ((last < since)) || [ -n "$may_be_cut" ]; then
         printf '%s\tlost\teverything between revision %s and %s\n' "$since" "$last" "$since" >>"$log"
     fi
+}
+
+# A restore skips the revisions that followed its backup. This notes that in LOG, under the newest
+# logged revision that the tree still has. It fails if the last one was not skipped.
+note_restore() { # note_restore COMPACTED
+    local kept
+    ((last < $(cat "$quorum/revision"))) || return 1
+    while read -r kept; do
+        if ((kept <= $1)) || [ -d "$quorum/at/$kept" ]; then break; fi
+    done < <(logged_revisions | sort -nru)
+    ((${kept:=0} < last)) || return 1
+    printf '%s\tlost\ta restore has taken back what followed, up to revision %s\n' "$kept" "$last" >>"$log"
 }
 
 record() { # record REVISION EVENT NAME REST
@@ -75,7 +90,8 @@ while [ -e "$quorum/status" ]; do
             done
             exec {events}<&-
         elif cat "$quorum/revision" &>/dev/null; then
-            ((++failures < 3)) || die "cannot go on after revision $since: is $log the log of another tree?"
+            ((++failures < 3)) || note_restore "$compacted" ||
+                die "cannot go on after revision $since: is $log the log of another tree?"
         fi
     fi
     sleep 0.5

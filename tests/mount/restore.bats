@@ -78,3 +78,19 @@ restore() {
     holds "$MNT/f" 'precious\n'
     absent "$DIR/restoring"
 }
+
+@test "audit.sh notes once what a restore has taken back, and goes on" {
+    local audit name
+    restore
+    printf '%s\tput\tf\t\t?\n' "$first" "$backup" "$lost" $((lost + 1)) >"$S/log"
+    for name in g h; do
+        setsid "$BATS_TEST_DIRNAME/../../examples/audit.sh" "$MNT" "$S/log" >"$S/said" 2>&1 3>&- &
+        audit=$!
+        save "$MNT/$name" new
+        wait_until 30 grep -q "put.$name" "$S/log"
+        kill -- "-$audit"
+        wait "$audit" || true
+    done
+    same events "$(cut -f 2 "$S/log" | uniq -c | xargs)" '4 put 1 lost 1 attrib 2 put' # the restore's own revision is an attrib
+    grep "^$backup.lost.a restore has taken back what followed, up to revision $((lost + 1))" "$S/log"
+}
