@@ -103,6 +103,8 @@ struct loop {
     bool closing;                 /* raft_close was called, or was given up */
     uint64_t led_by, led_term;    /* the leader that the log was last told of */
     int64_t majority_ns;          /* as a leader, it has heard a majority of the voters since then */
+    int64_t ran_ns;               /* of the last call of loop_paused_ns */
+    int64_t excused_ns;           /* an outage counts from here, since the machine was paused */
     uint64_t heard_term;          /* of the newest AppendEntries */
     bool abandoned;               /* raft was busy or broken when it had to stop: its memory is left alone */
     int64_t stop_deadline_ns;     /* until when a busy raft is waited for */
@@ -201,6 +203,8 @@ int loop_start(struct replica *r, struct buf *why);     /* the thread; raft must
 void loop_stop(struct replica *r);                      /* ends the thread, or undoes loop_init */
 void loop_fini(struct replica *r);                      /* when no other thread is left that could wake it */
 void loop_tick(struct replica *r);                      /* the loop's: time passed (guard's tick) */
+/* The loop's, with each tick: for how long the process has stood still since the last call, or 0. */
+int64_t loop_paused_ns(struct replica *r, int64_t now_ns);
 void loop_step(struct replica *r);                      /* the loop's: libraft has done something (guard's step) */
 
 /* common/mailbox.c; any thread. */
