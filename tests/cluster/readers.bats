@@ -180,6 +180,7 @@ lone_member() {
     members_start "$LONE"
     allow_log 'before it has caught up'
     INVITER=$LONE QUORUMFS_TIMEOUT=5s readers_add rfar
+    same "the way" "$(said_by rfar parent_address)" "127.0.0.1:$far"
     for _ in {1..40}; do
         write_on "$LONE" f changed
         same health "$(health_of rfar)" ok
