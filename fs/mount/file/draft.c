@@ -206,7 +206,7 @@ void draft_prime(struct handle *h, bool is_primed)
     become(h, is_primed ? DRAFT_PRIMED : DRAFT_EMPTY);
 }
 
-static bool has_pending_draft(const struct inode *in)
+bool draft_any_is_pending(const struct inode *in)
 {
     for (const struct handle *o = handle_first(in); o; o = handle_next(o))
         if (draft_is_pending(&o->draft))
@@ -232,7 +232,7 @@ static int truncate_if_empty(struct handle *h)
 
     if (h->fs->stage == FS_STOPPED)
         return QE_SHUTDOWN;
-    if (creation_is_private(h->fs, h->in) || has_pending_draft(h->in))
+    if (creation_is_private(h->fs, h->in) || draft_any_is_pending(h->in))
         return 0;
     err = store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr);
     if (err || attr.size > 0)

@@ -9,6 +9,7 @@
 #include "fs/mount/file/rights.h"
 
 struct handle;
+struct inode;
 
 enum draft_state {
     DRAFT_EMPTY,
@@ -79,6 +80,8 @@ static inline bool draft_is_pending(const struct draft *d) /* or a commit is on 
 {
     return draft_is_dirty(d) || d->in_flight;
 }
+
+bool draft_any_is_pending(const struct inode *in); /* of any open file of that file */
 
 static inline bool draft_is_whole(const struct draft *d)
 {
