@@ -94,5 +94,7 @@ void creation_attr(const struct creation *c, int64_t size, struct store_attr *ou
 int creation_setxattr(struct creation *c, const char *name, const void *value, size_t size, int flags);
 int creation_removexattr(struct creation *c, const char *name);
 const struct store_xattr *creation_xattr(const struct creation *c, const char *name); /* NULL: not set */
+/* Whether the store has no file of its name. */
+bool creation_name_is_free(struct fs *fs, const struct creation *c);
 
 #endif

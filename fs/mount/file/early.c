@@ -40,6 +40,13 @@ void early_note_missing(struct fs *fs, uint64_t parent, const char *name)
             c->was_missed = true;
 }
 
+void early_note_listing(struct fs *fs, uint64_t dir, pid_t session)
+{
+    for (struct creation *c = fs->inodes->creations; c; c = c->next)
+        if (c->parent == dir && c->session != session && !c->was_missed)
+            c->was_missed = creation_name_is_free(fs, c);
+}
+
 void early_note_any(struct fs *fs)
 {
     fs->inodes->looked_ns = clock_boottime_ns();
