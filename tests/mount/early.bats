@@ -111,6 +111,15 @@ hold_close() {
     close_gives "$TOLD_AGAIN"
 }
 
+@test "so does a look at the revision, but none at other control files" {
+    begin_overwrite
+    cat "$MNT"/.quorum/{metrics,health,holders,members/1/state} >/dev/null
+    close_gives 'f CLOSE_WRITE'
+    begin_overwrite
+    cat "$MNT/.quorum/revision" >/dev/null
+    close_gives "$TOLD_AGAIN"
+}
+
 @test "so does a look that has failed in an outage" {
     begin_overwrite
     switch_on offline

@@ -17,6 +17,7 @@ void control_serve_metrics(struct fs *fs); /* gives the door the series of the m
 int control_start(struct fs *fs); /* before the member starts: makes fs->control. 0 or QE_NOMEM */
 void control_begin(struct fs *fs); /* on the FUSE loop, before its first request */
 bool control_is_forgotten(struct fs *fs, fuse_ino_t node); /* only an earlier daemon knew what it means */
+bool control_shows_tree(fuse_ino_t node); /* its files, or a revision at which to look at them */
 void control_end(struct fs *fs);  /* when nothing is pending any more */
 
 /* The entry of .quorum itself, for a LOOKUP in the root of the mount. */
