@@ -188,9 +188,26 @@ static bool is_removed(void *data, uint32_t id)
 }
 
 static const struct relay_host host = {
-    send_message, queued,   close_link, first,    next,  applied,    removes,
-    is_removed,   mail,     ask,        members,  NULL,  open_link,  NULL,
-    address,      can_take, take,       answered, moved, needs_copy, called};
+    .send = send_message,
+    .queued = queued,
+    .close = close_link,
+    .first = first,
+    .next = next,
+    .applied = applied,
+    .removes = removes,
+    .is_removed = is_removed,
+    .mail = mail,
+    .ask = ask,
+    .members = members,
+    .connect = open_link,
+    .address = address,
+    .can_take = can_take,
+    .take = take,
+    .answered = answered,
+    .moved = moved,
+    .needs_copy = needs_copy,
+    .called = called,
+};
 
 /* ---- Steps ---- */
 
