@@ -12,12 +12,12 @@ reports() { within 20 grep -qx "quorumfs_$2" "$QFS_ROOT/m$1/.quorum/metrics"; }
 
 scrape() { # scrape NAME MEMBER...
     local id
-    mkdir "$S/$1"
-    for id in "${@:2}"; do within 20 cat "$QFS_ROOT/m$id/.quorum/metrics" >"$S/$1/host$id"; done
+    mkdir "$QFS_ROOT/$1"
+    for id in "${@:2}"; do within 20 cat "$QFS_ROOT/m$id/.quorum/metrics" >"$QFS_ROOT/$1/host$id"; done
 }
 
 panel() { # panel N SCRAPE SCRAPE
-    python3 -B "$BATS_TEST_DIRNAME/panel.py" "$QFS_EXAMPLES/monitoring/dashboard.json" "$1" "$S/$2" "$S/$3"
+    python3 -B "$BATS_TEST_DIRNAME/panel.py" "$QFS_EXAMPLES/monitoring/dashboard.json" "$1" "$QFS_ROOT/$2" "$QFS_ROOT/$3"
 }
 
 @test "the dashboard begins with health, spare voters and latency, and shows a member that is down" {

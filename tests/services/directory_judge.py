@@ -17,8 +17,8 @@ import transcript  # type: ignore[import]
 def type_section(system: Container, section: str) -> None:
     steps = transcript.parse(list(transcript.console_lines("directory.md", section)))
     assert steps, f"the page has no transcript in {section}"
-    system.write("/root/section", "".join(f"{step.command}\n" for step in steps))
-    system.run("bash -e /root/section")
+    system.write("/srv/section", "".join(f"{step.command}\n" for step in steps))
+    system.run("bash -e /srv/section")
 
 
 def edit(system: Container, text: str) -> None:
