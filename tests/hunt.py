@@ -60,7 +60,7 @@ RISKS = (
     "sim/(three|five|one_grows|reads|locks|sick)-long",
     "model/.*-long",
     "tokens/(worlds|tokens|requests|faults)(-slow)?",
-    "tokens/proxies-timed",
+    "(tokens/proxies|cluster/nat)-timed",
     "fault/(copies|clocks|space|tokens)",
     "cluster/(linear|serializable|leases|locks|resume)-timed",
     "cluster/lockstorm",

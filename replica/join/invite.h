@@ -29,6 +29,16 @@ struct invite {
 
 /* Whatever was added on the way does no harm: blanks, line ends, quotes. QE_INVAL with a sentence. */
 int invite_read(const char *line, struct invite *out, struct buf *why);
+enum { INVITE_SEEDS_MAX = 16 };
+
+struct invite_places { /* where a machine with an invitation calls, in that order */
+    char list[INVITE_SEEDS_MAX + INVITE_MEMBERS_MAX][STORE_ADDRESS_MAX + 1];
+    unsigned n;
+};
+
+/* The `seeds` of a reader (may be NULL) come first, since the members' own addresses may be private. The members follow, from
+ * the one with the index `begin` on. */
+void invite_find_places(const struct invite *invite, const char *seeds, unsigned begin, struct invite_places *out);
 /* Whether these are the certificates of a member that the invitation names, or of one that these vouch for. */
 bool invite_names(const struct invite *invite, const struct trust_cert *chain, size_t n);
 

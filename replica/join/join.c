@@ -19,6 +19,7 @@
 #include "replica/join/join.h"
 #include "replica/join/join_mark.h"
 #include "replica/member.h"
+#include "replica/net/address.h"
 #include "replica/net/link.h"
 #include "replica/net/peer.h"
 #include "replica/net/versions.h"
@@ -54,6 +55,7 @@ struct join {
     bool crowded;            /* a member was there, and closed the connection */
     struct dir_identity id;
     struct invite invite;    /* a closed cluster: with what we come, */
+    struct invite_places places;
     struct keys keys;        /* and our key; else none */
     struct tls_side *side;   /* owned; the same, for the connection */
     struct pki *pki;         /* owned; certificates of an authority, or NULL */
@@ -62,6 +64,7 @@ struct join {
     int64_t piece_ns;        /* when the last piece came; 0: none has */
     uint64_t resumed_at;     /* fetch.have when a member was last asked again at once */
     size_t arriving;         /* link_arriving at the last look */
+    bool answered;           /* somebody listens where this connection leads */
     bool admitted;           /* this connection has brought our id */
     bool broke;              /* a connection was lost or silent, in this round */
     bool queued;             /* a member has said that it is busy, in this round */
@@ -78,6 +81,7 @@ static void end(struct join *j, int err, const char *what, const char *detail)
     j->err = err;
     if (err && !j->why->len)
         buf_printf(j->why, "%s%s%s", what, detail ? ": " : "", detail ? detail : "");
+    j->answered = wire_was_made(link_wire(j->link));
     uv_close((uv_handle_t *)&j->timer, NULL);
     link_close(j->link, NULL, NULL);
 }
@@ -172,6 +176,18 @@ static void take_welcome(struct join *j, const Qfs__Welcome *w)
     }
 }
 
+/* It is no error: a router may hide the source of connections, and still lead to the machine's own address. */
+static void warn_of_nat(const struct join *j, const char *seen_from)
+{
+    char own[PEER_ADDRESS_SIZE], host[ADDRESS_HOST_TEXT_SIZE];
+
+    link_own_text(j->link, own, sizeof own);
+    if (j->id.is_reader || j->old || (j->opt->advertise && *j->opt->advertise) || !address_seems_translated(own, seen_from, host))
+        return;
+    log_warn("join", "this machine is behind NAT: the members will call it at %s, but see it as %s; if they cannot reach the former, "
+             "add its public address to %s/quorumfs.conf, like advertise = %s%s", j->address, host, j->opt->dir, host, strrchr(j->address, ':'));
+}
+
 static void take_id(struct join *j, const Qfs__JoinAnswer *m)
 {
     int err = 0;
@@ -184,6 +200,8 @@ static void take_id(struct join *j, const Qfs__JoinAnswer *m)
         end(j, m->err < 0 ? m->err : QE_CORRUPT, "the cluster does not admit this machine", m->text);
         return;
     }
+    if (!j->id.member_id)
+        warn_of_nat(j, m->seen_from);
     j->id.member_id = m->id;
     j->index = m->index;
     if (j->side && !j->id.is_reader && keys_take(&j->keys, m->chain.data, m->chain.len)) {
@@ -342,7 +360,7 @@ static int ask_member(struct join *j, const char *member)
     int err;
 
     buf_clear(j->why);
-    j->over = j->admitted = false;
+    j->over = j->admitted = j->answered = false;
     j->err = 0;
     j->again_ns = j->tries = j->refusal = 0;
     j->heard_ns = clock_boottime_ns();
@@ -383,17 +401,29 @@ static int ask_and_resume(struct join *j, const char *member)
 }
 
 /* Of an invitation, the first that answers. Readers spread over the members, and may go on with another one. A new member
- * does that only if its copy has broken off. */
+ * does that only if its copy has broken off. What a machine has answered says more than the silence of a later one. */
 static int ask_invited(struct join *j)
 {
-    const unsigned begin = j->id.is_reader ? (unsigned)(j->nonce >> 8) : 0;
-    int err = 0;
+    struct buf answer = {0};
+    int err = 0, answer_err = 0;
 
-    for (unsigned i = 0; i < j->invite.n; i++) {
-        err = ask_and_resume(j, j->invite.members[(begin + i) % j->invite.n].address);
+    for (unsigned i = 0; i < j->places.n; i++) {
+        err = ask_and_resume(j, j->places.list[i]);
+        if (err && j->answered) {
+            answer_err = err;
+            buf_move(&answer, j->why);
+        }
         if (!err || (j->id.member_id && !j->id.is_reader && !(j->piece_ns && j->broke)))
             break;
     }
+    if (err && answer_err) {
+        err = answer_err;
+        buf_move(j->why, &answer);
+    } else if (err && !j->old && !j->id.member_id) {
+        buf_printf(j->why, "; if the members are behind NAT, %s", j->id.is_reader ? "give this reader their public address with --seeds"
+                                                                                  : "give them the setting advertise, and create a new join token");
+    }
+    buf_fini(&answer);
     return err;
 }
 
@@ -421,6 +451,10 @@ static int ask_cluster(struct join *j)
 {
     const int64_t begun_ns = clock_boottime_ns();
 
+    if (j->id.is_reader)
+        invite_find_places(&j->invite, j->opt->seeds, (unsigned)(j->nonce >> 8), &j->places);
+    else
+        invite_find_places(&j->invite, NULL, 0, &j->places);
     for (unsigned pause_ms = CROWD_PAUSE_MS / 32;; pause_ms *= pause_ms < CROWD_PAUSE_MS ? 2 : 1) {
         int err;
 

@@ -180,8 +180,9 @@ static bool knows_none(const struct probe *p)
     return none;
 }
 
-static int ask_members(struct probe *p)
+static int ask_members(struct probe *p, const char *seeds)
 {
+    struct invite_places places;
     int err = read_keys(p);
 
     if (err == QE_NOENT || err == QE_CORRUPT) {
@@ -192,8 +193,9 @@ static int ask_members(struct probe *p)
         err = find_invite_id(p);
     if (!err)
         err = tls_side_new(&p->keys, p->pki, &p->side);
-    for (unsigned i = 0; !err && p->fit == REPLICA_FIT_UNKNOWN && i < p->invite.n; i++)
-        err = call(p, p->invite.members[i].address);
+    invite_find_places(&p->invite, seeds, 0, &places);
+    for (unsigned i = 0; !err && p->fit == REPLICA_FIT_UNKNOWN && i < places.n; i++)
+        err = call(p, places.list[i]);
     if (err || p->fit != REPLICA_FIT_WELL || !knows_none(p))
         return err;
     p->fit = REPLICA_FIT_NOT;
@@ -220,7 +222,7 @@ static int examine(struct probe *p, const struct replica_join *join)
     }
     if (!err)
         err = pki_read(&join->tls, &p->pki, p->why);
-    return err ? err : ask_members(p);
+    return err ? err : ask_members(p, join->seeds);
 }
 
 int replica_fit(const struct replica_join *join, enum replica_fit *out, struct replica_known *known,

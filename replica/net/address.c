@@ -40,6 +40,17 @@ int address_parse(const char *text, struct address *out)
     return 0;
 }
 
+bool address_take_next(const char **list, char *out, size_t size)
+{
+    const size_t len = strcspn(*list, ",");
+
+    if (len == 0)
+        return false;
+    snprintf(out, size, "%.*s", (int)len, *list);
+    *list += len + ((*list)[len] == ',');
+    return true;
+}
+
 bool address_literal(const struct address *a, struct sockaddr_storage *out)
 {
     int port = atoi(a->port);
@@ -70,6 +81,26 @@ bool address_is_loopback(const struct sockaddr *sa)
     if (as_ip4(sa, &ip))
         return ip >> 24 == 127;
     return sa->sa_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&((const struct sockaddr_in6 *)sa)->sin6_addr);
+}
+
+static bool host_in_digits(const char *text, char out[ADDRESS_HOST_TEXT_SIZE])
+{
+    char whole[ADDRESS_HOST_TEXT_SIZE + sizeof ":65535"];
+    struct sockaddr_storage sa;
+    struct address a;
+
+    if (address_parse(text, &a) || !address_literal(&a, &sa) || address_is_loopback((struct sockaddr *)&sa))
+        return false;
+    address_text((struct sockaddr *)&sa, whole, sizeof whole);
+    snprintf(out, ADDRESS_HOST_TEXT_SIZE, "%.*s", (int)(strrchr(whole, ':') - whole), whole);
+    return true;
+}
+
+bool address_seems_translated(const char *own, const char *seen, char host[ADDRESS_HOST_TEXT_SIZE])
+{
+    char own_host[ADDRESS_HOST_TEXT_SIZE];
+
+    return host_in_digits(own, own_host) && host_in_digits(seen, host) && strcmp(own_host, host) != 0;
 }
 
 bool address_is_any(const struct sockaddr *sa)

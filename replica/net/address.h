@@ -10,14 +10,23 @@
 #define ADDRESS_UNRESOLVED "its name does not resolve"
 #define ADDRESS_RESOLVER_IS_SLOW ADDRESS_UNRESOLVED " yet: the name server is slow or silent"
 
+/* How messages about another member name a likely fault of its address. */
+#define ADDRESS_IF_NAT "if it is behind NAT, give it the setting advertise"
+
+enum { ADDRESS_HOST_TEXT_SIZE = 48 }; /* of an address in digits, with its brackets */
+
 struct address {
     char host[256]; /* without brackets */
     char port[6];
 };
 
 int address_parse(const char *text, struct address *out); /* QE_INVAL */
+/* Takes the first address of a list with commas, and moves `list` behind it. False: it is empty. */
+bool address_take_next(const char **list, char *out, size_t size);
 /* If HOST is written in digits: the address itself, without asking anybody. */
 bool address_literal(const struct address *a, struct sockaddr_storage *out);
+/* Whether both texts are HOST:PORT in digits, with different hosts, neither of which is loopback. `host` then gets that of `seen`. */
+bool address_seems_translated(const char *own, const char *seen, char host[ADDRESS_HOST_TEXT_SIZE]);
 bool address_is_loopback(const struct sockaddr *sa);
 bool address_is_any(const struct sockaddr *sa);  /* 0.0.0.0, [::]: good for listening only */
 bool address_is_link_local(const struct sockaddr *sa); /* of IPv6 */

@@ -220,8 +220,9 @@ int replica_may_listen(const char *listen, bool insecure, struct buf *why)
     fd = bind_one(r.addresses[0], 0, false);
     if (fd == -EADDRNOTAVAIL)
         return refuse(listen, QE_INVAL,
-                      "it is not an address of this machine; if that has changed, see \"Move a "
-                      "member\" in quorumfs(7)",
+                      "it is not an address of this machine; behind NAT, put it into the setting "
+                      "advertise, and listen on 0.0.0.0; if this machine's address has changed, "
+                      "see \"Move a member\" in quorumfs(7)",
                       why);
     if (fd < 0)
         return refuse(listen, QE_INVAL, strerror(-fd), why);

@@ -69,11 +69,26 @@ static void pause_ms(struct peer *peer, int64_t ms)
     peer->deadline_ms = peer__now_ms(p) + ms / 2 + (int64_t)((p->random >> 33) % (uint64_t)(ms / 2 + 1));
 }
 
+/* Whether its own connection comes from another host than the one that we call. */
+static bool calls_from_elsewhere(const struct peer *peer, char host[ADDRESS_HOST_TEXT_SIZE])
+{
+    for (const struct incoming *in = peer->peers->incoming; in; in = in->next)
+        if (in->from == peer->id && in->greeted)
+            return address_seems_translated(peer->address, in->text, host);
+    return false;
+}
+
 static void say(struct peer *peer, const char *what)
 {
+    char host[ADDRESS_HOST_TEXT_SIZE], advice[2 * sizeof peer->said];
+
+    if (peer->phase == PEER_CONNECTING && calls_from_elsewhere(peer, host)) {
+        snprintf(advice, sizeof advice, "it runs and calls from %s; " ADDRESS_IF_NAT " (%s)", host, what);
+        what = advice;
+    }
     if (strncmp(peer->said, what, sizeof peer->said - 1) == 0)
         return;
-    snprintf(peer->said, sizeof peer->said, "%s", what);
+    snprintf(peer->said, sizeof peer->said, "%.*s", (int)sizeof peer->said - 1, what);
     log_warn("peer", "member %" PRIu32 " at \"%s\": %s", peer->id, peer->address, what);
 }
 

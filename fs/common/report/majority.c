@@ -34,6 +34,14 @@ int majority_spare(const struct replica_member *all, size_t n, uint32_t self)
     return able > voters / 2 ? majority_spare_of(voters, able) : there > voters / 2 ? 0 : -1;
 }
 
+static bool has_one_way_voter(const struct replica_member *all, size_t n, uint32_t self)
+{
+    for (size_t i = 0; i < n; i++)
+        if (!strcmp(all[i].role, "voter") && !is_there(&all[i], self) && all[i].is_one_way)
+            return true;
+    return false;
+}
+
 bool majority_lacks(const struct replica_member *all, size_t n, uint32_t self, struct buf *out)
 {
     size_t voters, there = count_voters(all, n, self, &voters), named = 0;
@@ -51,5 +59,7 @@ bool majority_lacks(const struct replica_member *all, size_t n, uint32_t self, s
     for (size_t i = 0; i < n; i++)
         if (all[i].refused && !is_there(&all[i], self))
             buf_printf(out, "; %s: %s", all[i].address, all[i].why);
+    if (has_one_way_voter(all, n, self))
+        buf_printf(out, "; " MAJORITY_ONE_WAY);
     return true;
 }

@@ -14,4 +14,8 @@ bool majority_lacks(const struct replica_member *all, size_t n, uint32_t self, s
 int majority_spare(const struct replica_member *all, size_t n, uint32_t self);
 int majority_spare_of(size_t voters, size_t there); /* the same, if `there` of them answer */
 
+/* How that sentence ends if one of those voters runs. */
+#define MAJORITY_ONE_WAY \
+    "connections work in one direction only: check the firewalls, and behind NAT the setting advertise"
+
 #endif
