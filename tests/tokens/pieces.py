@@ -38,5 +38,5 @@ def negotiate(cuts: list[int], silence_s: float) -> str | None:
     return tls.selected_alpn_protocol()
 
 
-for case in ([1, 5, 100], 0.0), ([], DEFERRED_S):
-    assert negotiate(*case) == PROTOCOL, case
+assert negotiate([1, 5, 100], 0) == PROTOCOL
+assert negotiate([], DEFERRED_S) == PROTOCOL
