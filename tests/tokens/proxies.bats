@@ -166,6 +166,28 @@ is_refused() {
         'CONNECT 10.77.0.1:7400'
 }
 
+silence_name_server() {
+    printf 'nameserver 10.77.0.2\noptions timeout:30 attempts:5\n' >"$S/resolv.conf"
+    at 3 mount --bind "$S/resolv.conf" /etc/resolv.conf
+    firewall 2 input 'th dport 53 drop'
+}
+
+@test "a lookup that has lost the race takes no signal from its command" {
+    local task
+    start_cluster 1 10.77.0.1
+    silence_name_server
+    HTTPS_PROXY=proxy.example.org:3128 ci_in_background announce hosts/ci here -- sleep infinity
+    becomes announced here reads 1 hosts/ci
+    for task in "/proc/$job/task/"*; do
+        [ "${task##*/}" != "$job" ] || continue
+        grep -c '^SigBlk:.ffff.*feff$' "$task/status" || true
+    done >"$S/blocks_all"
+    same 'threads that block all signals' "$(sort -u "$S/blocks_all")" 1
+    kill "$job"
+    wait "$job" || true
+    fails_with 'No such file' reads 1 hosts/ci
+}
+
 useless_proxies() {
     local url
     start_cluster 1 10.77.0.1
@@ -181,9 +203,7 @@ useless_proxies() {
     kill -CONT "$proxy"
     firewall 2 input 'tcp dport 3128 drop'
     puts
-    echo 'nameserver 10.77.0.2' >"$S/resolv.conf"
-    at 3 mount --bind "$S/resolv.conf" /etc/resolv.conf
-    firewall 2 input 'th dport 53 drop'
+    silence_name_server
     HTTPS_PROXY=proxy.example.org:3128 puts
 }
 
