@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -120,6 +121,16 @@ bool address_is_link_local(const struct sockaddr *sa)
 bool address_error_is_local(int error)
 {
     return error == ENETUNREACH || error == EADDRNOTAVAIL || error == EAFNOSUPPORT;
+}
+
+/* A tunnel may drop large packets in silence. Linux does not notice that by default, and else only
+ * after we have given the connection up. 1220 bytes fit the smallest MTU of IPv6, which is 1280. */
+void address_limit_packets(int fd, const struct sockaddr *sa)
+{
+    const int segment_bytes = 1220;
+
+    if (!address_is_loopback(sa))
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &segment_bytes, sizeof segment_bytes);
 }
 
 unsigned address_port(const struct sockaddr_storage *sa)

@@ -31,6 +31,8 @@ bool address_is_loopback(const struct sockaddr *sa);
 bool address_is_any(const struct sockaddr *sa);  /* 0.0.0.0, [::]: good for listening only */
 bool address_is_link_local(const struct sockaddr *sa); /* of IPv6 */
 bool address_error_is_local(int error); /* this errno of connect says that we have no route, or lack the family */
+/* Before `fd` connects to `sa`, or listens there: its packets stay small enough for any tunnel, in both directions. */
+void address_limit_packets(int fd, const struct sockaddr *sa);
 unsigned address_port(const struct sockaddr_storage *sa);
 void address_set_port(struct sockaddr_storage *sa, unsigned port);
 void address_text(const struct sockaddr *sa, char *out, size_t size); /* as it is parsed; IPv4 in IPv6 as IPv4 */

@@ -120,6 +120,7 @@ static int bind_one(struct sockaddr_storage sa, unsigned port, bool may_be_absen
     if (fd < 0)
         return -errno;
     address_set_port(&sa, port);
+    address_limit_packets(fd, (struct sockaddr *)&sa);
     if (may_be_absent) /* a sandbox may lack it; bind then tells */
         (void)set_option(fd, IPPROTO_IP, IP_FREEBIND, 1);
     if (set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1) &&

@@ -6,6 +6,8 @@
  *   4  length of the head              4  length of the payload          (little endian)
  *   4  crc32c of head and payload      4  crc32c of the 20 bytes above
  *
+ * A fragment has no head. Its payload is the next bytes of a larger frame, so that other frames can be sent in between (send_queue.h).
+ *
  * A reader believes nothing: what is longer than its limits, of a type that is not due, or damaged, ends the connection. It
  * allocates for a frame only after the frame's header was found right. */
 #ifndef QFS_REPLICA_FRAME_H
@@ -16,7 +18,7 @@
 #include <stdint.h>
 #include <uv.h>
 
-enum frame_type { FRAME_HELLO = 1, FRAME_WELCOME = 2, FRAME_RAFT = 3, FRAME_PEER = 4 };
+enum frame_type { FRAME_HELLO = 1, FRAME_WELCOME = 2, FRAME_RAFT = 3, FRAME_PEER = 4, FRAME_FRAGMENT = 5 };
 
 enum {
     FRAME_HEADER_SIZE = 24,
@@ -62,5 +64,8 @@ void frame_reader_space(struct frame_reader *r, uint8_t **at, size_t *len);
  * then). QE_CORRUPT with a text in *why, QE_NOMEM. */
 typedef int (*frame_cb)(void *data, struct frame *f);
 int frame_reader_got(struct frame_reader *r, size_t n, frame_cb whole, void *data, const char **why);
+/* The same for bytes that are elsewhere. */
+int frame_reader_feed(struct frame_reader *r, const uint8_t *at, size_t n, frame_cb whole, void *data, const char **why);
+size_t frame_reader_arriving(const struct frame_reader *r); /* the bytes that have come of an unfinished payload */
 
 #endif

@@ -153,7 +153,7 @@ struct peer_state { /* of our connection to a member */
     const char *said;       /* why there is no connection, as the log has it; "": there is one, or none was tried. Until the next event */
 };
 void peer_state(const struct peers *p, uint32_t id, struct peer_state *out);
-size_t peer_unsent(const struct peers *p, uint32_t id); /* as wire_unsent; 0 without a connection */
+size_t peer_unsent(const struct peers *p, uint32_t id); /* as link_unsent; 0 without a connection */
 /* The port that is listened on (tests listen on port 0). 0: none. */
 unsigned peer_port(const struct peers *p);
 

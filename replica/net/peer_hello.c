@@ -63,6 +63,7 @@ void peer__welcome(struct peers *p, enum peer_refusal refusal, const char *text,
 
     qfs__welcome__init(out);
     out->refusal = refusal;
+    out->takes_fragments = true;
     out->proves_clone = refusal == PEER_REFUSED_CLONE;
     out->text = (char *)(uintptr_t)text;
     out->version = v.lowest;

@@ -165,10 +165,12 @@ static void on_up(void *data)
         peer__arm(peer->peers);
 }
 
-static void be_welcome(struct peer *peer)
+static void be_welcome(struct peer *peer, const Qfs__Welcome *w)
 {
     struct peers *p = peer->peers;
 
+    if (w->takes_fragments)
+        link_use_fragments(peer->link);
     peer->phase = PEER_UP;
     peer->refusal = PEER_WELCOME;
     peer->deadline_ms = peer__now_ms(p) + PEER_PING_MS;
@@ -201,7 +203,7 @@ static void on_frame(void *data, struct frame *f)
     } else if (refusal)
         be_refused(peer, refusal, text, w->refusal != 0);
     else if (peer->phase == PEER_GREETING)
-        be_welcome(peer);
+        be_welcome(peer, w);
     qfs__welcome__free_unpacked(w, NULL);
 }
 
@@ -305,12 +307,11 @@ void peer__timeout(struct peer *peer)
 
 int peer_send(struct peers *p, uint32_t to, const Qfs__PeerMessage *m, const void *payload, size_t len)
 {
-    const uv_buf_t buf = uv_buf_init((char *)(uintptr_t)payload, (unsigned)len);
     struct peer *peer = peer__find(p, to);
     int err;
 
-    if (!peer || peer->phase != PEER_UP || link_queued(peer->link) > PEER_QUEUE_BYTES)
+    if (!peer || peer->phase != PEER_UP || link_queued_before(peer->link, m) > PEER_QUEUE_BYTES)
         return QE_AGAIN;
-    err = link_send(peer->link, FRAME_PEER, &m->base, &buf, 1, LINK_COPY, NULL, NULL);
+    err = link_send_message(peer->link, m, payload, len, NULL, NULL);
     return err == QE_IO ? QE_AGAIN : err;
 }

@@ -52,6 +52,10 @@ const struct tls *wire_tls(const struct wire *c); /* NULL: in the clear */
 void wire_prefer_ip4(struct wire *c);    /* right after wire_connect: a name is tried by IPv4 first */
 /* Once it is up: what was sent and is not acknowledged for so long breaks the connection. */
 void wire_set_timeout(const struct wire *c, unsigned ms);
+/* The kernel takes no more while it has so many bytes that it could not send yet. Those in flight do not count. */
+void wire_limit_unsent(const struct wire *c, unsigned bytes);
+/* Breaks the connection: what has not left this machine never will. `down` follows later with `why`, which must last. */
+void wire_reset(struct wire *c, const char *why);
 bool wire_refused(const struct wire *c); /* it went down because the other machine is there and nobody listens */
 bool wire_was_made(const struct wire *c); /* somebody listened there, whatever came of it */
 void wire_peer_text(const struct wire *c, char *out, size_t size); /* the other end's address */

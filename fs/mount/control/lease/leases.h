@@ -1,6 +1,7 @@
 /* Leases: what the files that serve .quorum/leases share. Private to fs/mount/control.
  *
  *   leases/NAME            leases.c        mkdir grants a lease, touch renews it, rmdir revokes it
+ *                          leases_lookup.c finds it by its name
  *   leases/NAME/ttl        leases.c
  *   leases/NAME/remaining  leases.c
  *   leases/NAME/alive      leases_alive.c  renews the lease while a process has it open
@@ -29,6 +30,10 @@ bool leases__is_owner(fuse_req_t req, const struct store_lease *l);
  * is at once if the cluster has no other member. */
 typedef void (*leases_then_cb)(fuse_req_t req, fuse_ino_t node, const char *name);
 void leases__newest(fuse_req_t req, fuse_ino_t node, const char *name, leases_then_cb then);
+void leases__reply_dir(fuse_req_t req, const struct store_lease *l); /* replies to LOOKUP */
+
+/* leases_lookup.c: replies to LOOKUP of a valid name in leases/. */
+void leases__lookup_name(fuse_req_t req, const char *name);
 
 /* leases_keys.c */
 void leases__reply_keys(fuse_req_t req, uint64_t id); /* replies to LOOKUP of keys/ */
