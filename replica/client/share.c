@@ -130,7 +130,8 @@ static bool is_abandoned(const struct replica_request *req, int64_t now_ns)
 {
     const struct replica_share *how = &req->priv.command.share;
 
-    return request_is_late(req, now_ns) || (how->is_abandoned && how->is_abandoned(req));
+    return request_is_late(req, now_ns) ||
+           (!how->outlives_caller && how->is_abandoned && how->is_abandoned(req));
 }
 
 static bool has_to_wait(const struct share *s, const struct replica_request *req, int64_t now_ns)

@@ -34,6 +34,7 @@
 enum {
     SUBMIT_WINDOW_BYTES = 4 << 20,                /* sent to the leader and unanswered, unless one command alone is larger */
     SUBMIT_COMMAND_BYTES = (17 << 20) - 128,      /* of one command: it and the entry around it go in one frame (FRAME_PAYLOAD_MAX) */
+    SUBMIT_LARGE_BYTES = 8 << 10,                 /* less than that takes no noticeable time even at 200 kbit/s */
     SUBMIT_EXPIRED_KEPT = 64,                     /* local commands that timed out; the changes of older ones count as foreign */
     SUBMIT_WINDOW_COMMANDS = STORE_RESULTS_MAX,   /* likewise: what is repeated must still find its kept result */
 };
@@ -47,6 +48,7 @@ enum { /* bits of priv.command.flags */
     SUBMIT_GIVES_UP = 32, /* store_op_gives_up: passes while the disk is nearly full */
     SUBMIT_EARLY = 64,   /* a reader's or a close, from before the session: it is not sent until that is in its bytes */
     SUBMIT_REFUSED = 128, /* the leader has refused it, but an earlier try may be in a log: it is sent again */
+    SUBMIT_CONDITIONAL = 256, /* its amendment has a condition */
 };
 
 struct submit {
@@ -73,6 +75,7 @@ struct submit {
     uint64_t term;               /* its term */
     uint64_t stream;             /* number of the stream to it; begins at `nonce` */
     uint64_t position;           /* commands sent in it */
+    uint32_t receiver;           /* of that stream: the last leader that was known */
     uint64_t requested_stream;   /* the one that follows the leader's last ForwardRestart */
     size_t unsent;               /* bytes that waited for the link to the leader at the last tick */
     bool broken;                 /* a new stream is due */

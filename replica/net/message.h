@@ -12,8 +12,12 @@
                          QFS__PEER_MESSAGE__KIND_##KIND, \
                          {.field = (body)}})
 
-/* Whether leases and sessions depend on it, so that it must not wait behind entries. Its receiver
- * cannot rely on having got the messages that were sent before it. */
+/* Whether it must not wait behind entries, as when leases depend on it. Its receiver cannot
+ * rely on having got the messages that were sent before it. */
 bool message_is_urgent(const Qfs__PeerMessage *m);
+
+/* Whether its sender has to reset the connection (../client/recall.h). */
+enum message_recall { MESSAGE_RECALLS_NOTHING, MESSAGE_RECALLS_IF_STUCK, MESSAGE_RECALLS_ALWAYS };
+enum message_recall message_recall(const Qfs__PeerMessage *m);
 
 #endif

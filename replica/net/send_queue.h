@@ -17,7 +17,7 @@
 struct send_queue {
     struct wire *wire;
     bool uses_fragments;
-    bool has_failed; /* a frame could not be written */
+    bool has_failed;              /* a frame could not be written */
     struct queued_frame *waiting; /* owned; the oldest comes first */
     size_t waiting_bytes;         /* of those, and not yet given to the wire */
 };

@@ -54,6 +54,7 @@ void wire_prefer_ip4(struct wire *c);    /* right after wire_connect: a name is 
 void wire_set_timeout(const struct wire *c, unsigned ms);
 /* The kernel takes no more while it has so many bytes that it could not send yet. Those in flight do not count. */
 void wire_limit_unsent(const struct wire *c, unsigned bytes);
+bool wire_is_stuck(const struct wire *c); /* bytes wait, and the other machine has stopped acknowledging them */
 /* Breaks the connection: what has not left this machine never will. `down` follows later with `why`, which must last. */
 void wire_reset(struct wire *c, const char *why);
 bool wire_refused(const struct wire *c); /* it went down because the other machine is there and nobody listens */

@@ -9,7 +9,7 @@ load ../lib/readers
 load ../lib/linger
 
 setup_file() {
-    netns_file 5 && cluster_file 3 --max-value 16M && allow_readers || return 1
+    netns_file 5 && use_cubic && cluster_file 3 --max-value 16M && allow_readers || return 1
     allow_log 'behind|has not been heard'
     netns_reader 4 && readers_start r4
 }
@@ -83,13 +83,13 @@ grant() { # grant MACHINE SUFFIX TTL
     mkdir "$(lease_of "$1" "$2")" && echo "$3" >"$(lease_of "$1" "$2")/ttl"
 }
 
-# The entry needs more than three minutes, so no answer that waits behind it is in time.
+# The entries need more than a minute, so no answer that waits behind it is in time.
 @test "a renewal is answered while a large entry is still on its way" {
     local id
     for id in 3 r4; do grant "$id" '' 1h; done
-    throttle 3 200kbit
-    throttle 4 200kbit
-    publish_megabytes 5
+    throttle 3 1mbit
+    throttle 4 1mbit
+    publish_megabytes 10
     for id in 3 r4; do
         within 30 touch "$(lease_of "$id")"
         (($(within 30 cat "$(lease_of "$id")/remaining") > 3500))

@@ -60,6 +60,14 @@ netns_reader() {
         "$QUORUMFS" init "$QFS_ROOT/dr$1" --join "$(reader_line)" >/dev/null
 }
 
+# use_cubic: new connections slow down at each lost packet, as by Linux's default, whatever this machine's setting is.
+use_cubic() {
+    local id
+    for id in $(netns_ids); do
+        ip -n "$(netns_name "$id")" route replace 10.77.0.0/24 dev eth0 congctl cubic || return 1
+    done
+}
+
 # tunnel N...: packets to and from these machines vanish if they have more than 1280 bytes, and nobody is told.
 # Without N, the tunnels end. A sender must not pass on many segments as one packet, which no wire would carry.
 tunnel() {

@@ -1,0 +1,46 @@
+#include "replica/client/recall.h"
+
+#include "replica/member.h"
+
+static bool has_lost_caller(const struct replica_request *req)
+{
+    const struct replica_share *how = &req->priv.command.share;
+
+    return !how->is_patient && how->is_abandoned && how->is_abandoned(req);
+}
+
+bool recall_drops(const struct replica_request *req)
+{
+    return !req->priv.command.share.outlives_caller && has_lost_caller(req);
+}
+
+static bool lacks_condition(const struct replica_request *req)
+{
+    const struct replica_share *how = &req->priv.command.share;
+
+    return how->amendment && !(req->priv.command.flags & SUBMIT_CONDITIONAL) &&
+           how->amendment(req).condition;
+}
+
+/* A reset begins all transfers anew. So a slow connection is not reset beside a large command that
+ * is being repeated already, which might otherwise never arrive. */
+void recall_tick(struct replica *r, bool is_slow)
+{
+    struct submit *s = &r->submit;
+    Qfs__Recall recall = QFS__RECALL__INIT;
+    bool is_due = false, is_abandoned = false, repeats_large = false;
+
+    pthread_mutex_lock(&s->lock);
+    for (const struct replica_request *req = s->proposed.head; req; req = req->priv.next) {
+        if (recall_drops(req) || lacks_condition(req)) {
+            is_due = true;
+            is_abandoned = is_abandoned || has_lost_caller(req);
+        } else if (req->priv.command.flags & SUBMIT_SENT) {
+            repeats_large = repeats_large || req->priv.command.bytes.len >= SUBMIT_LARGE_BYTES;
+        }
+    }
+    pthread_mutex_unlock(&s->lock);
+    recall.even_if_moving = is_slow && is_abandoned && !repeats_large;
+    if (is_due)
+        (void)member_send(r, s->receiver, MESSAGE(RECALL, recall, &recall), NULL, 0);
+}
