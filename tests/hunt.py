@@ -65,6 +65,8 @@ RISKS = (
     "cluster/(linear|serializable|leases|locks|resume)-timed",
     "cluster/lockstorm",
     "cluster/behind-timed",
+    "cluster/(links|oneway|thin|uplink)-timed",
+    "cluster/(linear|serializable|killed|links)-(one|two)-2eae02ab(-timed)?",
     "fault/gray",
     "services/(patch_day-timed|path_units|watch_suites)",
     "jobs/(events|pairs)",

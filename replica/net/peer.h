@@ -2,9 +2,9 @@
  *
  * One TCP connection for each ordered pair: what A has to say to B goes over the connection that
  * A made, B answers over its own one to A. The side that accepts sends only its Welcome, and, to
- * a guest (who is no member, and joins), its answers. A connection keeps order; what was sent
- * when it broke is lost or not, nobody knows. Connections to all members are made at once and
- * made again after they broke, with growing pauses.
+ * a guest (who is no member, and joins), its answers. A connection keeps order, but for urgent
+ * messages (message.h); what was sent when it broke is lost or not, nobody knows. Connections to
+ * all members are made at once and made again after they broke, with growing pauses.
  *
  * Everything here belongs to the raft loop. */
 #ifndef QFS_REPLICA_PEER_H

@@ -5,11 +5,13 @@
  *     +------ broken, no answer in time, refused: `lose` ------------+--------------------+
  *
  * Pauses grow from PEER_BACKOFF_MIN_MS to PEER_BACKOFF_MAX_MS, half of each by chance, so that members which lost each other do not
- * call in step. The log gets a line when the reason changes, and one when all is well again. */
+ * call in step. A cut may end at any moment, and the kernel repeats a lost SYN only after a second. So for a while after a connection
+ * has worked, a member that does not answer is dialed every PEER_REDIAL_MS. The log gets a line when the reason changes, and one when all is well again. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "replica/net/address.h"
 #include "replica/net/peer_internal.h"
@@ -101,6 +103,11 @@ void peer__gone(struct peer *peer)
     peer->was_up = false;
 }
 
+static bool has_worked_lately(const struct peer *peer)
+{
+    return peer->was_up && peer->worked_ms && peer__now_ms(peer->peers) - peer->worked_ms < PEER_LATELY_MS;
+}
+
 static void lose(struct peer *peer, const char *why)
 {
     bool gone = peer->phase == PEER_CONNECTING && link_refused(peer->link);
@@ -112,7 +119,10 @@ static void lose(struct peer *peer, const char *why)
         peer__gone(peer);
     if (peer->phase != PEER_UP) /* the other address has its turn next */
         peer->learned_failed = peer->learned[0] && strcmp(peer->address, peer->learned) == 0;
-    pause_ms(peer, peer->backoff_ms);
+    if (peer->phase == PEER_CONNECTING && !wire_was_made(link_wire(peer->link)) && has_worked_lately(peer))
+        pause_ms(peer, MIN(peer->backoff_ms, PEER_REDIAL_MS));
+    else
+        pause_ms(peer, peer->backoff_ms);
     peer->backoff_ms = peer->backoff_ms * 2 < PEER_BACKOFF_MAX_MS ? peer->backoff_ms * 2 : PEER_BACKOFF_MAX_MS;
     drop(peer);
     peer__arm(peer->peers);
@@ -229,6 +239,19 @@ static bool find_address(struct peer *peer)
     return peer->address[0];
 }
 
+/* An attempt dials again soon, but leaves a far member the time to answer. In every third one the last SYN gets a second,
+ * in case the way has become longer. */
+static void plan_attempt(struct peer *peer)
+{
+    const int64_t wait_ms = MAX(PEER_REDIAL_MS, 3 * peer->round_trip_ns / 1000000);
+    const int64_t last_wait_ms = peer->n_attempts % 3 == 0 ? MAX(wait_ms, 1000) : wait_ms;
+    const int64_t redial_ms = peer__now_ms(peer->peers) + wait_ms;
+    const int64_t end_ms = peer->dialed_ms + PEER_GREETING_MS;
+
+    peer->redials = has_worked_lately(peer) && redial_ms + last_wait_ms <= end_ms;
+    peer->deadline_ms = peer->redials ? redial_ms : end_ms;
+}
+
 static void begin(struct peer *peer)
 {
     const struct link_hooks hooks = {peer, on_up, on_frame, on_down};
@@ -248,7 +271,9 @@ static void begin(struct peer *peer)
     peer->n_links++;
     p->handles++;
     peer->phase = PEER_CONNECTING;
-    peer->deadline_ms = peer__now_ms(p) + PEER_GREETING_MS;
+    peer->dialed_ms = peer__now_ms(p);
+    peer->n_attempts++;
+    plan_attempt(peer);
 }
 
 void peer__kick(struct peer *peer)
@@ -290,13 +315,20 @@ void peer__timeout(struct peer *peer)
         begin(peer);
         break;
     case PEER_CONNECTING:
-        look_at_attempt(peer);
+        if (peer->redials) {
+            link_redial(peer->link);
+            plan_attempt(peer);
+        } else {
+            look_at_attempt(peer);
+        }
         break;
     case PEER_GREETING:
         lose(peer, "it does not answer the handshake");
         break;
     case PEER_UP:
         peer->backoff_ms = PEER_BACKOFF_MIN_MS; /* not sooner: it may be of a kind that breaks each time, with a line in the log */
+        peer->worked_ms = peer__now_ms(peer->peers);
+        peer->n_attempts = 0;
         ping(peer);
         peer->deadline_ms = peer__now_ms(peer->peers) + PEER_PING_MS;
         break;

@@ -9,9 +9,8 @@
 #ifndef QFS_REPLICA_SEND_QUEUE_H
 #define QFS_REPLICA_SEND_QUEUE_H
 
-#include <protobuf-c/protobuf-c.h>
-
 #include "replica/net/frame.h"
+#include "replica/net/peer.pb-c.h"
 #include "replica/net/wire.h"
 
 struct send_queue {

@@ -108,7 +108,10 @@ static int begin_connect(struct attempt *a)
     talk_close(&a->talk);
     enter(a, CONNECTS, least(a->dial->patience_ms, CONNECT_MS));
     a->talk.fd = socket(sa.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (a->talk.fd < 0 || connect(a->talk.fd, (struct sockaddr *)&sa, sizeof sa))
+    if (a->talk.fd < 0)
+        return errno;
+    address_limit_packets(a->talk.fd, (struct sockaddr *)&sa);
+    if (connect(a->talk.fd, (struct sockaddr *)&sa, sizeof sa))
         return errno == EINPROGRESS ? 0 : errno;
     return 0;
 }

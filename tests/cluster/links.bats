@@ -8,6 +8,10 @@ load ../lib/netns
 load ../lib/readers
 load ../lib/linger
 
+# The machines behind slow links. A reader may be fed by an old member, where renewals wait behind entries.
+FAR=(3 r4)
+[ -z "${QFS_OLD_MEMBERS:-}" ] || FAR=(3)
+
 setup_file() {
     netns_file 5 && use_cubic && cluster_file 3 --max-value 16M && allow_readers || return 1
     allow_log 'behind|has not been heard'
@@ -66,6 +70,39 @@ copy_to() { within 60 dd if="$1" of="$QFS_ROOT/m$2/$T/$3" bs=16M conv=fsync stat
     netns_reader 5
 }
 
+# ---- After a cut ----
+
+syns_of() { in_netns "$1" awk '$1 == "Tcp:" && $6 ~ /^[0-9]/ {print $6}' /proc/self/net/snmp; }
+has_sent_syns() { (($(syns_of "$1") >= $2)); }
+is_disconnected() { [ -z "$(in_netns "$1" ss -Htn state established dport 7400)" ]; }
+drop_all_to() { in_netns "$1" nft 'table ip tunnel { chain input { type filter hook input priority 0; iif eth0 drop; }; }'; }
+
+# One attempt takes three seconds, so without new SYNs it would take a minute.
+@test "a member that has lost its connections dials several times a second" {
+    allow_log 'majority'
+    nap 1.1 # the connections have worked for a second
+    drop_all_to 3
+    wait_until 30 is_disconnected 3
+    PATIENCE=20 STRETCH=1 wait_until 20 has_sent_syns 3 $(($(syns_of 3) + 40))
+}
+
+# bats test_tags=timed
+@test "so it reads again within half a second after most cuts" {
+    local tenths healed_us quick=0
+    allow_log 'majority'
+    for tenths in 40 43 46 49 52 55 58; do
+        nap 1.1
+        drop_all_to 3
+        nap "${tenths:0:1}.${tenths:1}"
+        tunnel
+        healed_us=${EPOCHREALTIME/./}
+        until caught_up 3 2>/dev/null; do nap 0.02; done
+        echo "# read after $(((${EPOCHREALTIME/./} - healed_us) / 1000)) ms" >&3
+        quick=$((quick + (${EPOCHREALTIME/./} - healed_us < 500000)))
+    done
+    ((quick >= 5))
+}
+
 # ---- Beside somebody else's large write ----
 
 # publish_megabytes N: on member 1, in files of 5 MB.
@@ -77,7 +114,6 @@ publish_megabytes() {
 }
 
 lease_of() { echo "$QFS_ROOT/m$1/.quorum/leases/$T.$1${2:-}"; } # lease_of MACHINE [SUFFIX]
-applied_on() { said_by "$1" applied; }
 
 grant() { # grant MACHINE SUFFIX TTL
     mkdir "$(lease_of "$1" "$2")" && echo "$3" >"$(lease_of "$1" "$2")/ttl"
@@ -86,11 +122,11 @@ grant() { # grant MACHINE SUFFIX TTL
 # The entries need more than a minute, so no answer that waits behind it is in time.
 @test "a renewal is answered while a large entry is still on its way" {
     local id
-    for id in 3 r4; do grant "$id" '' 1h; done
+    for id in "${FAR[@]}"; do grant "$id" '' 1h; done
     throttle 3 1mbit
     throttle 4 1mbit
     publish_megabytes 10
-    for id in 3 r4; do
+    for id in "${FAR[@]}"; do
         within 30 touch "$(lease_of "$id")"
         (($(within 30 cat "$(lease_of "$id")/remaining") > 3500))
         (($(said_by "$id" revision) < $(said_by 1 revision)))
@@ -129,18 +165,18 @@ all_is_still_held() {
 @test "5 MB cost a member and a reader no lock or lease, at 80 ms and 1 percent of loss" {
     move_away 3 80 1
     move_away 4 80 1
-    start_holders 3 r4
+    start_holders "${FAR[@]}"
     publish_megabytes 5
-    all_is_still_held 3 r4
+    all_is_still_held "${FAR[@]}"
 }
 
 # bats test_tags=timed
 @test "nor do 20 MB at 10 Mbit/s" {
     throttle 3 10mbit
     throttle 4 10mbit
-    start_holders 3 r4
+    start_holders "${FAR[@]}"
     publish_megabytes 20
-    all_is_still_held 3 r4
+    all_is_still_held "${FAR[@]}"
 }
 
 # bats test_tags=timed

@@ -20,6 +20,7 @@ flushes_take() { for n in 1 2 3; do disk_is "$n" "$1"; done; } # flushes_take MI
 setup_file() {
     PATIENT=()
     netns_file 4
+    use_cubic
     sick_root
     use_settings_of_unit
     build_server
@@ -43,7 +44,8 @@ setup() {
 
 teardown() {
     jobs_kill 1 2 3
-    for n in 1 2 3; do plug "$n"; done
+    tunnel
+    for n in 1 2 3; do plug "$n" && throttle "$n" && move_back "$n"; done
     leave_cluster_test
 }
 

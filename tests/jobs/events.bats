@@ -170,6 +170,42 @@ cuts() {
     no_call_has_failed 1 2 3
 }
 
+# publish_large N MEGABYTES: through that machine. All machines get it.
+publish_large() {
+    local i n
+    mkdir "$OUT/large"
+    for ((i = 0; i < $2; i++)); do head -c 1000000 /dev/urandom >"$OUT/large/$i"; done
+    within 60 "$QUORUMFS" publish "$OUT/large" "$QFS_ROOT/m$1/$T/large" >/dev/null
+    for n in 1 2 3; do wait_until 240 diff -r "$OUT/large" "$QFS_ROOT/m$n/$T/large"; done
+}
+
+# bats test_tags=slow
+@test "a tunnel that drops large packets fails no call" {
+    jobs_start
+    tunnel "$(wait_leader)"
+    publish_large "$(a_follower)" 1
+    change_quiet_file 1
+    jobs_judge tunnel
+    no_call_has_failed 1 2 3
+}
+
+# That member gets nothing new while the write is on its way. Only the hunt loses packets by chance.
+# bats test_tags=slow
+@test "a large write beside a far, lossy member costs it no lease or lock" {
+    local far
+    allow_log 'behind'
+    far=$(a_follower)
+    jobs_start
+    meets_limits "$far" outage
+    move_away "$far" 80 "$(rounds_of 0 1)"
+    throttle "$far" 3mbit
+    publish_large "$(wait_leader)" 5
+    change_quiet_file "$far"
+    throttle "$far"
+    move_back "$far"
+    jobs_judge 'far member, large write'
+}
+
 # ---- Only echo, through many events ----
 
 # bats test_tags=timed

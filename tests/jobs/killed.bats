@@ -155,8 +155,6 @@ has_sent() { (($(sent_to_leader) > $1)); }
     wait_until 30 has_sent 100000
     actor_signal A KILL
     write_on 1 "$T" newer
-    wait_until 30 grep -q 'made anew' "$M2.log"
-    throttle 1
     wait_until 60 grep -q "commit of \"/\?$T\" .* got a newer content" "$M2.log"
     everywhere "$T" newer
 }

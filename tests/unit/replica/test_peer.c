@@ -5,6 +5,7 @@
 
 #include "replica/net/frame.h"
 #include "store/base/err.h"
+#include "tests/lib/tier.h"
 #include "tests/unit/replica/peer_fixture.h"
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, peers_setup, peers_teardown)
@@ -77,6 +78,33 @@ static void messages_pass_in_order(void **state)
         }
         assert_int_equal(next, 100);
     }
+}
+
+/* The sizes lie around those at which a frame needs one more fragment. */
+static void a_keepalive_passes_a_large_message_and_the_others_keep_their_order(void **state)
+{
+    enum { MESSAGES = 200, FRAGMENT = 32 << 10 };
+    char *bytes = malloc(FRAME_PAYLOAD_MAX);
+    Qfs__KeepAlive keepalive = QFS__KEEP_ALIVE__INIT;
+    size_t lens[MESSAGES] = {FRAME_PAYLOAD_MAX};
+    unsigned seed = tier_seed();
+
+    (void)state;
+    nodes_open(2);
+    for (size_t i = 0; i < FRAME_PAYLOAD_MAX; i++)
+        bytes[i] = (char)(i * 7 >> 3);
+    for (size_t i = 1; i < MESSAGES; i++)
+        lens[i] = (size_t)(1 + rand_r(&seed) % 3) * FRAGMENT + (size_t)(rand_r(&seed) % 64) - 48;
+    for (size_t i = 0; i < MESSAGES; i++)
+        assert_int_equal(say(1, 2, bytes + i, lens[i]), 0);
+    assert_int_equal(peer_send(nodes[1].peers, 2, MESSAGE(KEEP_ALIVE, keep_alive, &keepalive), NULL, 0), 0);
+    run_until(nodes[2].n_heard == 1 + MESSAGES);
+    assert_int_equal(nodes[2].heard[0].len, 0);
+    for (size_t i = 0; i < MESSAGES; i++) {
+        assert_int_equal(nodes[2].heard[1 + i].len, lens[i]);
+        assert_memory_equal(nodes[2].heard[1 + i].payload, bytes + i, lens[i]);
+    }
+    free(bytes);
 }
 
 static void the_largest_message_passes_and_a_larger_one_is_refused(void **state)
@@ -535,6 +563,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         TEST(messages_pass_in_order),
+        TEST(a_keepalive_passes_a_large_message_and_the_others_keep_their_order),
         TEST(the_largest_message_passes_and_a_larger_one_is_refused),
         TEST(a_full_queue_is_told),
         TEST(a_ping_is_answered),
