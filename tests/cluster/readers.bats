@@ -176,11 +176,12 @@ lone_member() {
     python3 "$QFS_LIB/delay.py" 400 "$far=$port" <"$S/delay" >"$S/ready" 3>&- &
     exec 7>"$S/delay"
     wait_until 10 grep -q ready "$S/ready"
-    q init "$QFS_ROOT/d$LONE" --listen "127.0.0.1:$port" --advertise "127.0.0.1:$far" >/dev/null
+    # A join would replace a loopback address in digits.
+    q init "$QFS_ROOT/d$LONE" --listen "127.0.0.1:$port" --advertise "localhost:$far" >/dev/null
     members_start "$LONE"
     allow_log 'before it has caught up'
     INVITER=$LONE QUORUMFS_TIMEOUT=5s readers_add rfar
-    same "the way" "$(said_by rfar parent_address)" "127.0.0.1:$far"
+    same "the way" "$(said_by rfar parent_address)" "localhost:$far"
     for _ in {1..40}; do
         write_on "$LONE" f changed
         same health "$(health_of rfar)" ok
