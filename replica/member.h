@@ -203,8 +203,6 @@ int loop_start(struct replica *r, struct buf *why);     /* the thread; raft must
 void loop_stop(struct replica *r);                      /* ends the thread, or undoes loop_init */
 void loop_fini(struct replica *r);                      /* when no other thread is left that could wake it */
 void loop_tick(struct replica *r);                      /* the loop's: time passed (guard's tick) */
-/* The loop's, with each tick: for how long the process has stood still since the last call, or 0. */
-int64_t loop_paused_ns(struct replica *r, int64_t now_ns);
 void loop_step(struct replica *r);                      /* the loop's: libraft has done something (guard's step) */
 
 /* common/mailbox.c; any thread. */
@@ -241,5 +239,14 @@ void member_fail_removed(struct replica *r, uint32_t by, const char *said); /* m
 void member_fail_outdated(struct replica *r, uint32_t by, const char *said); /* member `by` has seen this one farther */
 void member_note_unfit(struct replica *r, const char *why); /* starts_unfit; raft loop */
 bool member_failed(struct replica *r);
+
+/* The loop's, with each tick: for how long the process has stood still since the last call, or 0. */
+static inline int64_t loop_paused_ns(struct replica *r, int64_t now_ns)
+{
+    const int64_t gap_ns = r->loop.ran_ns ? now_ns - r->loop.ran_ns : 0;
+
+    r->loop.ran_ns = now_ns;
+    return gap_ns > r->election_ns ? gap_ns : 0;
+}
 
 #endif

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # While a member is down or starting, a put or a lock on its mount point fails.
+# shellcheck disable=SC2030,SC2031 # two cases have their own mount point
 load ../lib/harness
 load ../lib/alone
 load ../lib/recipes
