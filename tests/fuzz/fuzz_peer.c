@@ -51,6 +51,8 @@ static int on_frame(void *data, struct frame *f)
         if ((message = qfs__peer_message__unpack(NULL, f->head_len, f->head)) != NULL)
             qfs__peer_message__free_unpacked(message, NULL);
         break;
+    case FRAME_FRAGMENT: /* `feed` does not allow it. Its bytes go to a reader like this one. */
+        abort();
     }
     return 0;
 }
