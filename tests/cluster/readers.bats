@@ -252,7 +252,6 @@ lone_member() {
     becomes "inotify" f head -1 "$S/heard"
     fails_with 'Read-only file system' write_on r2 "$T/f" two
     fails_with 'Read-only file system' mkdir "$mount/$T/d"
-    fails_with 'ead-only' within 30 "$QUORUMFS" publish -n "$S/heard" "$mount/$T/f"
     fails_with 'Read-only file system' rm "$mount/$T/f"
     fails_with 'Read-only file system' flock "$mount/$T/f" true
     file_is r2 "$T/f" one

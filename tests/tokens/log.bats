@@ -66,6 +66,7 @@ subprocess.run(["nano", "--ignorercfiles", "--locking", sys.argv[1]],
         "save_by_$program" "$QFS_ROOT/m$member/$T/conf/$file" "line$n"
         same 'first line' "$(head -1 "$D/$file")" "line$n"
         expected+=("$program $member put $T/conf/$file")
+        same 'log of the file' "$(quorumfs log --saves -n 1 "$D/$file" | sed 1,2d)" "    put      $T/conf/$file"
     done
     for way in "${ways[@]}"; do
         by "$way" log --saves --json --since "$began" | tac >"$way.json"
@@ -250,6 +251,16 @@ dry run: 0 to add, 1 to change, 0 to remove"
         quorumfs publish "$D/b" "$T/conf/b" -n --now "$way"
     done
     same revision "$(revision)" "$began"
+}
+
+@test "a dry run fails at the socket of a reader that may only read" {
+    quorumfs init reader --join "$(quorumfs invite "$M1" --reader --leaf --read-only)"
+    "$QUORUMFS" serve reader --etcd off &>out 3>&- &
+    jobs+=("$!")
+    wait_until 60 quorumfs get --mount "$S/reader" "$T/conf/a"
+    echo new >good/a
+    ends_with 1 'Read-only file system' quorumfs publish --mount "$S/reader" good "$T/conf"
+    ends_with 1 'Read-only file system' quorumfs publish --mount "$S/reader" good "$T/conf" -n
 }
 
 @test "nobody is named as the writer when a lease has expired" {
