@@ -164,8 +164,9 @@ os.copy_file_range(os.open("f", os.O_RDONLY), os.open("copy", os.O_WRONLY | os.O
 @test "without arguments it shows the help, and fails as a wrong usage" {
     local status=0
     quorumfs >"$S/out" 2>"$S/said" || status=$?
-    same 'status and output' "$status $(<"$S/out")" '2 '
-    same help "$(sed '$d' "$S/said")" "$(quorumfs help)"
+    same status "$status" 2
+    says "$(<"$S/said")" 'a command is missing'
+    same help "$(<"$S/out")" "$(quorumfs help)"
 }
 
 @test "a terminal gets at most 80 columns, and colour unless NO_COLOR is set" {

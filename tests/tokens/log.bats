@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # `log --saves` after real programs have saved files on two mounts, links to what they save, and dry
 # runs. The third member has only a socket.
-# shellcheck disable=SC2016,SC2153,SC2154
+# shellcheck disable=SC2016,SC2030,SC2031,SC2153,SC2154
 load ../lib/harness
 load ../lib/cluster
 load ../lib/commands

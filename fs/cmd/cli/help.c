@@ -203,15 +203,6 @@ void help_overview(struct buf *out)
                "For the manual, see \"man 7 quorumfs\".\n");
 }
 
-void help_print_overview(FILE *to)
-{
-    struct buf text = {0};
-
-    help_overview(&text);
-    fputs(buf_cstr(&text), to);
-    buf_fini(&text);
-}
-
 int help_run(struct client *c)
 {
     const char *name = c->words[0];

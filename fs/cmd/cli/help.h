@@ -3,8 +3,6 @@
 #ifndef QFS_FS_HELP_H
 #define QFS_FS_HELP_H
 
-#include <stdio.h>
-
 #include "fs/cmd/base/client.h"
 
 int help_run(struct client *c);
@@ -21,6 +19,5 @@ int help_complete(struct client *c);
 /* These append what `quorumfs help` and `quorumfs help settings` print. */
 void help_overview(struct buf *out);
 void help_settings(struct buf *out);
-void help_print_overview(FILE *to);
 
 #endif
