@@ -26,11 +26,7 @@ setup_file() {
     # Otherwise r3 would move to the member as soon as its parent is slow.
     in_network 3 ip route add prohibit 10.77.0.1
 }
-teardown_file() {
-    local rc=0
-    readers_end || rc=1
-    netns_cluster_end && return $rc
-}
+teardown_file() { netns_readers_end; }
 setup() {
     enter_cluster_test
     S=$QFS_ROOT/s$BATS_TEST_NUMBER

@@ -21,11 +21,7 @@ setup_file() {
             "$QUORUMFS" init "$QFS_ROOT/dr$id" --join "$line" >/dev/null && readers_start "r$id" || return 1
     done
 }
-teardown_file() {
-    local rc=0
-    readers_end || rc=1
-    netns_cluster_end && return $rc
-}
+teardown_file() { netns_readers_end; }
 setup() { enter_cluster_test; }
 teardown() {
     local id

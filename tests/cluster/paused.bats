@@ -17,11 +17,7 @@ setup_file() {
     as_host r4 nsenter --net="/run/netns/$(netns_name 4)" \
         "$QUORUMFS" init "$QFS_ROOT/dr4" --join "$(reader_line)" >/dev/null && readers_start r4
 }
-teardown_file() {
-    local rc=0
-    readers_end || rc=1
-    netns_cluster_end && return $rc
-}
+teardown_file() { netns_readers_end; }
 setup() { enter_cluster_test; }
 teardown() {
     plug 3

@@ -18,11 +18,7 @@ setup_file() {
     hand_over 1 && wait_all_follow && netns_reader 4 && readers_start r4
 }
 
-teardown_file() {
-    local rc=0
-    readers_end || rc=1
-    netns_cluster_end && return $rc
-}
+teardown_file() { netns_readers_end; }
 
 setup() {
     enter_cluster_test

@@ -37,6 +37,13 @@ netns_cluster_end() {
     return $rc
 }
 
+# netns_readers_end: the same, with the readers of lib/readers.bash.
+netns_readers_end() {
+    local rc=0
+    readers_end || rc=1
+    netns_cluster_end && return $rc
+}
+
 # unplug N, plug N: pulls the cable of a member, and puts it back. Nobody is told: packets just do not come.
 unplug() { ip -n "$(netns_name sw)" link set "port$1" down; }
 plug() { ip -n "$(netns_name sw)" link set "port$1" up; }
