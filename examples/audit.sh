@@ -7,6 +7,7 @@
 # tree as of the revision of the change. If the next changes have been compacted meanwhile, LOG gets
 # one line with the event "lost", and the script goes on with the oldest changes that are left. Such
 # a line also names the changes that the restore of a backup has taken back.
+# The file LOG.complete names a revision that LOG has in full, so that its compaction is no loss.
 # It waits while the cluster has no majority, and ends with the mount.
 set -euo pipefail
 
@@ -27,13 +28,15 @@ read_log() {
     local line event
     [ -z "$(tail -c 1 -- "$log")" ] || echo >>"$log" # a full disk has cut this line
     last=$(logged_revisions | tail -n 1) logged=() may_be_cut=
+    last=${last:-0}
     while IFS= read -r line; do
         line=${line%$'\t'*}
         logged[$line]=$((${logged[$line]:-0} + 1))
         IFS=$'\t' read -r _ event _ <<<"$line"
         may_be_cut=
         [[ $event != delete && ! $line =~ $'\t'(txn|expired\ .*|revoked\ .*)$ ]] || may_be_cut=yes
-    done < <(grep -a "^${last:=0}"$'\t' -- "$log")
+    done < <(grep -a "^$last"$'\t' -- "$log")
+    [ "$(cat -- "$log.complete" 2>/dev/null)" != "$last" ] || may_be_cut=
 }
 
 # Sets `since` to where the stream begins, and notes a gap before it.
@@ -43,8 +46,10 @@ choose_start() { # choose_start COMPACTED
         return
     fi
     since=$1
-    if ((last < since)) || [ -n "$may_be_cut" ]; then
+    if ((last < since)); then
         printf '%s\tlost\teverything between revision %s and %s\n' "$since" "$last" "$since" >>"$log"
+    elif [ -n "$may_be_cut" ]; then
+        printf '%s\tlost\tperhaps the rest of revision %s\n' "$since" "$last" >>"$log"
     fi
 }
 
@@ -87,6 +92,8 @@ while [ -e "$quorum/status" ]; do
             failures=0
             while IFS=$'\t' read -r -u "$events" rev event name rest 2>/dev/null; do
                 record "$rev" "$event" "$name" "$rest"
+                # The stream has all changes of a revision at once.
+                read -r -t 0 -u "$events" || echo "$rev" 2>/dev/null >"$log.complete" || true
             done
             exec {events}<&-
         elif cat "$quorum/revision" &>/dev/null; then

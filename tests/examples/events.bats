@@ -85,6 +85,7 @@ audit_one() {
     audit
     wait_until 10 grep -q lost "$S/log"
     end
+    grep "between revision 0 and $(rev)\$" "$S/log"
     audit_one a
     same "a first start on a compacted tree" "$(audited)" 'lost,put a,'
     echo 1 | tee missed{1,2}
@@ -95,6 +96,19 @@ audit_one() {
     compact_all
     audit_one d
     same "after a compaction of what it has logged" "$(audited)" 'lost,put a,lost,put b,put c,put d,'
+}
+
+@test "audit.sh notes no gap if a transaction that it has logged in full is compacted" {
+    mkdir "$S/src"
+    touch "$S/src"/{a,b}
+    printf '%s\tlost\t\n' "$(rev)" >"$S/log"
+    audit
+    "$QUORUMFS" publish "$S/src" "$T"
+    wait_until 10 grep -qsx "$(rev)" "$S/log.complete"
+    end
+    compact_all
+    audit_one c
+    [[ $(audited) == *'put b,put c,' ]] || fail "the log has: $(audited)"
 }
 
 @test "audit.sh completes a revision that it has logged in part, or notes that it cannot" {
