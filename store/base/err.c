@@ -63,7 +63,7 @@ const char *qfs_strerror(int err)
     case QE_NOCLUSTER: return "no cluster in the data directory";
     case QE_LOCKED: return "another process uses the data directory";
     case QE_MFILE: return "too many uncommitted open files of this user";
-    case QE_ROFS: return "this reader may only read";
+    case QE_ROFS: return "this reader is not allowed to write there";
     case QE_CRYPTO: return *crypto_cause ? crypto_cause : "OpenSSL has failed";
     default: return "unknown error";
     }

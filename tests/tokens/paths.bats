@@ -262,3 +262,18 @@ teardown() { leave_token_test; }
     write_on r2 "$T/db/password" other
     ends_with 2 '%h works only in access tokens' reader_line --write 'hosts/%h'
 }
+
+@test "a dry run on a reader with --write fails outside its paths, as the real one does" {
+    local mount=$QFS_ROOT/mr3 before options
+    mkdir src && echo new >src/file
+    before=$(within 30 cat "$M1/.quorum/revision")
+    write_on 1 "$T/db/password" changed
+    reader_join r3 "$(reader_line --write "$T/nginx")" >/dev/null
+    readers_start r3
+    for options in --dry-run --json; do
+        ends_with 1 'not allowed to write there' quorumfs publish --mount "$mount" src "$T/new" "$options"
+        ends_with 1 'not allowed to write there' quorumfs rollback --mount "$mount" "$T/db" "$before" "$options"
+        [ ! -e "$M1/$T/nginx/new" ]
+        quorumfs publish --mount "$mount" src "$T/nginx/new" "$options"
+    done
+}

@@ -34,6 +34,8 @@ struct txn_cursor txn_first(const struct txn *t);
 bool txn_part_fill(struct txn *t, struct txn_cursor *at, struct txn_part *p);
 int txn_part_encode(const struct txn_part *p, struct buf *out); /* for STORE_OP_STAGE */
 void txn_part_clear(struct txn_part *p);
+/* For a dry run. QE_ROFS: this member is a reader, and the store would refuse it an operation. */
+int txn_check_places(struct txn *t, uint32_t member);
 
 /* `number` is the store's: which condition or operation has failed, from 1; 0: none of them. */
 bool txn_is_conflict(int err, uint64_t number);

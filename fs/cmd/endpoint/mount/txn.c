@@ -103,6 +103,22 @@ static int commit(struct update *u, struct patience *patience, int64_t *rev)
     return *rev > 0 ? 0 : client_fail(c, "%s", doubt);
 }
 
+/* The member has checked each step at once, except whether a reader may write there. */
+static int check(struct update *u)
+{
+    const char *status = endpoint_read(u->c, "status");
+    int error;
+
+    if (status && !strstr(status, "\ninvited_as: reader"))
+        return 0;
+    error = mount_write(u->c, u->txn->dir, "commit", "check");
+    if (error == EINVAL)
+        update_warn_of_no_check();
+    if (error == EROFS)
+        return client_fail(u->c, "nothing was changed: %s", qfs_strerror(QE_ROFS));
+    return error && error != EINVAL ? mount_explain_refusal(u, error) : 0;
+}
+
 static void end(struct update *u)
 {
     cleanup_remove(CLEANUP_CONTROL);
@@ -141,6 +157,7 @@ const struct update_ops mount_update_ops = {
     .put = mount_put,
     .needs_same = mount_needs_same,
     .stage = mount_stage,
+    .check = check,
     .commit = commit,
     .end = end,
     .put_back = mount_put_back,

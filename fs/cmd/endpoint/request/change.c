@@ -276,8 +276,7 @@ static int check(struct update *u)
     }
     if (error != EOPNOTSUPP || c->reason)
         return refuse(u, error, c->reason ? c->reason : client_strerror(error));
-    client_warn("the member runs an older release, which does not check a dry run, so it may still "
-                "refuse the real one");
+    update_warn_of_no_check();
     return 0;
 }
 
