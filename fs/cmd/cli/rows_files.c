@@ -31,6 +31,9 @@
     "the cluster cannot be reached.\n"
 #define PATH_NOTE \
     "Outside of a mount, a relative path in the tree begins at the root of the tree.\n"
+#define LINK_NOTE \
+    "If neither the tree nor its history has that path, a local link of that name into the tree " \
+    "is followed. ./NAME always means the link.\n"
 #define NO_PAGER_OPTION CLIENT_NO_PAGER, 0, "no-pager", NULL, "does not start $PAGER on a terminal"
 
 const struct command rows_files[] = {
@@ -190,7 +193,7 @@ const struct command rows_files[] = {
                   "shows only what came after REV; 1h is short for \"1h ago\""},
                  {CLIENT_JSON, 0, "json", NULL, "prints a line of JSON for each entry"},
                  {NO_PAGER_OPTION}},
-     .notes = REV_NOTE PATH_NOTE,
+     .notes = REV_NOTE PATH_NOTE LINK_NOTE,
      .example = "quorumfs log -p -n 3 conf"},
 
     {.name = "diff",
@@ -207,7 +210,7 @@ const struct command rows_files[] = {
              "last change of PATH, and without PATH the whole tree. PATH may also come first.\n",
      .options = {{CLIENT_JSON, 0, "json", NULL, "prints only the names that differ, as JSON"},
                  {NO_PAGER_OPTION}},
-     .notes = REV_NOTE PATH_NOTE,
+     .notes = REV_NOTE PATH_NOTE LINK_NOTE,
      .example = "quorumfs diff \"1 hour ago\" conf"},
 
     {.name = "rollback",
@@ -231,7 +234,7 @@ const struct command rows_files[] = {
                  {MESSAGE_OPTION},
                  {DRY_RUN_OPTION},
                  {JSON_OPTION}},
-     .notes = REV_NOTE PATH_NOTE,
+     .notes = REV_NOTE PATH_NOTE LINK_NOTE,
      .example = "quorumfs rollback conf 40 -m \"43 broke the site\""},
 
     {.name = "follow",

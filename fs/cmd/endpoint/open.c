@@ -3,13 +3,16 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "fs/cmd/base/path.h"
 #include "fs/cmd/base/symlinks.h"
 #include "fs/cmd/base/trees.h"
+#include "fs/cmd/endpoint/events.h"
 #include "fs/cmd/endpoint/mount/mount.h"
 #include "fs/cmd/endpoint/request/request.h"
+#include "fs/cmd/endpoint/revision.h"
 
 bool endpoint_is_named_by(struct client *c, const char *word)
 {
@@ -89,11 +92,46 @@ static const char *follow_outer_links(struct client *c, const char *path)
     return meant && trees_are_same(c, mount, meant) ? target : NULL;
 }
 
+/* Whether the tree has the path, or its history has: a rollback also brings back what is gone. */
+static int is_known_to_tree(struct client *c, const char *path, bool *out)
+{
+    struct events_cursor cursor = {0};
+    int64_t oldest = 0;
+    struct stat st;
+    int status;
+
+    *out = !lstat(client_format(c, "%s/%s", endpoint_rules(c)->root, path), &st) || errno != ENOENT;
+    if (*out)
+        return 0;
+    status = revision_head(c, &cursor.unread);
+    if (!status)
+        status = endpoint_status(c, "compacted", &oldest);
+    while (!status && !*out && cursor.unread > oldest) {
+        struct events events = {0};
+
+        status = events_read_back(c, path, oldest, &cursor, &events);
+        for (size_t i = 0; i < events.n; i++)
+            *out = *out || !events_is_above(&events.list[i], path);
+        events_free(&events);
+    }
+    return status;
+}
+
 int endpoint_open_through_links(struct client *c, const char **path, const char **out)
 {
     const bool is_local = *path && **path && !endpoint_takes_token(c, *path);
     const char *target = is_local ? follow_outer_links(c, *path) : NULL;
 
+    if (target && !path_is_anchored(*path)) { /* scripts mean it from the root of the tree */
+        bool is_known = false;
+        int status = endpoint_open(c, *path, false, out);
+
+        if (!status)
+            status = is_known_to_tree(c, *out, &is_known);
+        if (is_known || (status && status != OPTS_EXIT_USAGE))
+            return status;
+        buf_clear(c->why); /* if several trees are mounted, the link says which one is meant */
+    }
     if (target)
         *path = target;
     return endpoint_open(c, *path, false, out);

@@ -10,7 +10,8 @@
  * link, the target is meant. Only a mount follows links. */
 int endpoint_open(struct client *c, const char *path, bool follow, const char **out);
 /* The same without `follow`, but a link that lies outside the tree and leads into it is followed.
- * *path is replaced then by the path behind that link. */
+ * *path is replaced then by the path behind that link. A relative path that the tree knows from
+ * its root keeps that meaning. */
 int endpoint_open_through_links(struct client *c, const char **path, const char **out);
 /* For a command that takes no token. --mount may name a data directory. */
 int endpoint_open_member(struct client *c);
