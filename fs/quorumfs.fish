@@ -1,18 +1,25 @@
 # Completion for fish. `quorumfs __suggest` says what may stand there (fs/cmd/cli/suggest.h).
 
+function __quorumfs_ask
+    set -l words (commandline -opc)
+    set -l typed (commandline -ct)
+    $words[1] __suggest $words[2..] "$typed" 2>/dev/null
+end
+
+function __quorumfs_wants_files
+    set -l lines (__quorumfs_ask)
+    test "$lines[1]" = files
+end
+
 function __quorumfs_suggest
     set -l words (commandline -opc)
     set -l typed (commandline -ct)
-    set -l lines ($words[1] __suggest $words[2..] "$typed" 2>/dev/null)
+    set -l lines (__quorumfs_ask)
     switch "$lines[1]"
-        case files directories
+        case directories
             set -l option (string match -r -- '^[a-z,-]+=' "$typed")
             set -l path (string replace -r -- '^[a-z,-]+=' '' "$typed")
-            if test $lines[1] = files
-                __fish_complete_path "$path"
-            else
-                __fish_complete_directories "$path" ''
-            end | string replace -r -- '^' "$option"
+            __fish_complete_directories "$path" '' | string replace -r -- '^' "$option"
         case 'command *'
             set -l first (math (string replace 'command ' '' $lines[1]) + 2)
             complete -C (string join -- ' ' (string escape -- $words[$first..]) "$typed")
@@ -22,3 +29,5 @@ function __quorumfs_suggest
 end
 
 complete -c quorumfs -f -a '(__quorumfs_suggest)'
+# fish's own completion of files knows ~, variables and escapes.
+complete -c quorumfs -n __quorumfs_wants_files -F

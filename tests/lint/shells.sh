@@ -23,6 +23,7 @@ cases=(
     'log --s' '--saves --since'
     'log -n 3 --rev' --revisions
     'publish -n ce' cert
+    'version --v' --verbose
     'mount d' data
     'mount --reads l' 'leased linearizable local'
     'mount --reads=lo' --reads=local
@@ -81,5 +82,16 @@ for shell in fish zsh; do
         echo "$shell completes \"${cases[i]}\" with \"${offered[i / 2]}\", and not with \"${cases[i + 1]}\""
         bad=1
     done
+done
+
+touch 'two words'
+# shellcheck disable=SC2016,SC2088
+for typed in 'publish ~/work/ce:cert' 'publish $HOME/work/ce:cert' 'publish two\ w:words' \
+    'mount ~/work/d:data/' 'mount $HOME/work/d:data/'; do
+    fish --no-config -c 'source $argv[1]; complete -C "quorumfs $argv[2]"' \
+        "$tmp/functions/quorumfs.fish" "${typed%:*}" >"$tmp/offered"
+    grep -q "${typed#*:}" "$tmp/offered" && continue
+    echo "fish does not complete \"${typed%:*}\""
+    bad=1
 done
 exit $bad

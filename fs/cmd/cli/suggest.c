@@ -169,8 +169,11 @@ static void suggest_kind(const struct line *l, const char *kind)
 static void suggest_options(struct line *l)
 {
     const struct command_option *option;
+    const char *in_usage = strstr(l->command->usage, "--");
 
     puts("words");
+    if (in_usage && l->command->flags & COMMAND_ANY_WORDS) /* it has no table of options */
+        offer(l, in_usage, strspn(in_usage, "-" LOWER_CASE), NULL);
     l->prefix = "--";
     for (size_t i = 0; (option = commands_option(l->command, i)); i++)
         if (option->name)

@@ -25,11 +25,20 @@ static void print_libraries(struct client *c)
     table_print(&table);
 }
 
-/* The command ignores all other words, so they are not parsed as options. */
+/* The command ignores all other words, so they are not parsed as options. "--ver" may be short for
+ * --version. */
+static bool is_verbose(const struct client *c)
+{
+    for (char *const *arg = c->argv; *arg; arg++)
+        if (strlen(*arg) >= strlen("--verb") && !strncmp(*arg, "--verbose", strlen(*arg)))
+            return true;
+    return false;
+}
+
 int help_version(struct client *c)
 {
     printf("quorumfs %s\n", QFS_VERSION);
-    if (c->n_words && !strcmp(c->words[0], "--verbose"))
+    if (is_verbose(c))
         print_libraries(c);
     return 0;
 }
