@@ -98,13 +98,18 @@ subprocess.run(["nano", "--ignorercfiles", "--locking", sys.argv[1]],
     ends_with 2 'exclude each other' saves --revisions
 }
 
-@test "a transaction is one entry, and what changes nothing is none" {
+@test "a transaction is one entry, and a save that changes nothing says so" {
     quorumfs put "$D/.x.swp" kept -m why
     mv "$D"/{b,d}
     chmod 600 "$D/c"
     touch "$D/a"
     within 60 vim -u NONE -i NONE -N -e --cmd 'set backupskip= updatecount=200' -c wq "$D/a" </dev/null >/dev/null
-    same entries "$(saves --since "$began" | plain)" "revision $((began + 3)) chmod
+    same 'last entries' "$(saves -n 2 --json | json 'j["unchanged"], j["writer"]["command"], *(e["path"] for e in j["events"])')" \
+        "True vim $T/conf/a"$'\n'"True touch $T/conf/a"
+    same entries "$(saves --since "$began" | plain | sed 1,3d)" "revision $((began + 4)) touch
+  it has left everything unchanged
+    attrib   $T/conf/a
+revision $((began + 3)) chmod
   to undo it, roll back to $((began + 2))
     attrib   $T/conf/c
 revision $((began + 2)) mv
@@ -162,6 +167,36 @@ os.rename(f.name, sys.argv[1])' "$D/a" "$M2/$T/conf/b"
     done
 }
 
+switches_of() { sed -n 's/^voluntary_ctxt_switches:\s*//p' "/proc/$1/status"; }
+has_switched() { (($(switches_of "$1") >= $2)); }
+
+@test "--follow goes on after a compaction that has taken nothing of its path" {
+    local way pid n=0
+    for way in "--mount=$M1" "--mount=$QFS_ROOT/d3" --token-file=token; do
+        n=$((n + 1))
+        "$QUORUMFS" log "$way" "$T/conf" --saves -f -n 1 >"followed$n" 3>&- &
+        jobs+=("$!")
+        wait_until 60 test -s "followed$n"
+    done
+    echo 1 | tee "$M1/$T"/elsewhere{1,2}
+    # Without a mount it polls, and shows in no other way that it has passed these revisions.
+    for pid in "${jobs[@]: -2}"; do wait_until 60 has_switched "$pid" $(($(switches_of "$pid") + 40)); done
+    quorumfs compact "$(revision)" --mount "$M1"
+    echo 1 >"$D/later"
+    for n in 1 2 3; do wait_until 30 grep -F "$T/conf/later" "followed$n"; done
+}
+
+@test "rollback names the swap file that it brings back" {
+    local at
+    echo swap >"$D/.a.swp"
+    at=$(revision)
+    rm "$D/.a.swp"
+    by mount rollback "$at" -n 2>&1 | grep "brings back \"$T/conf/.a.swp\""
+    by token rollback "$at" 2>&1 | grep "brings back \"$T/conf/.a.swp\""
+    same 'swap file' "$(<"$D/.a.swp")" swap
+    same 'warnings when it goes' "$(by socket rollback "$began" 2>&1 >/dev/null)" ''
+}
+
 @test "a user sees the saves of files that they may not read" {
     chmod 600 "$D/a"
     save_by_vim "$D/a" secret
@@ -169,13 +204,17 @@ os.rename(f.name, sys.argv[1])' "$D/a" "$M2/$T/conf/b"
     same entry "$(sed 1,2d seen)" "    put      $T/conf/a"
 }
 
-@test "a compaction inside a save leaves the rest of it" {
-    local first
+@test "a compaction inside a save leaves the rest of it, and no advice" {
+    local moved
     save_by_vim "$D/a" new
-    first=$(saves -n 1 --json | json 'j["first_revision"]')
-    quorumfs compact "$first" --mount "$M1"
-    same 'revision to go back to' "$(saves --json | json 'j["undo_revision"]')" "$first"
+    moved=$(quorumfs log "$D" --json | grep -F '"rename"' | json 'j["revision"]')
+    quorumfs compact "$began" --mount "$M1"
+    same 'advice for a whole save' "$(saves --json | json 'j["undo_revision"]')" "$began"
+    quorumfs compact "$moved" --mount "$M1"
+    same entry "$(saves --json | json 'j["first_revision"], "undo_revision" in j')" "$((moved + 1)) False"
     saves -p 2>&1 | grep 'has been compacted'
+    by token log --saves 2>&1 | grep 'has been compacted'
+    same warning "$(by mount rollback $((moved + 1)) -n 2>&1 | grep -o 'unfinished there.*')" 'unfinished there'
 }
 
 @test "log, diff and rollback follow a link that lies outside the tree" {
@@ -196,6 +235,23 @@ os.rename(f.name, sys.argv[1])' "$D/a" "$M2/$T/conf/b"
     same 'a path of the tree' "$(quorumfs log --mount "$M1" "$T")" "$(quorumfs log "$M1/$T")"
     ln -s loop loop
     ends_with 1 'is not on a quorumfs mount' quorumfs log ./loop
+}
+
+@test "a local link does not hide a relative path that the tree has, or has had" {
+    mkdir "$M1/$T/other"
+    echo 1 >"$M1/$T/other/f"
+    echo 2 >"$M1/$T/other/f"
+    mkdir "$T"
+    ln -s "$M1/$T/other" "$T/conf"
+    save_by_sed "$D/a" new
+    same log "$(by mount log)" "$(quorumfs log "$D")"
+    same 'log of the link' "$(quorumfs log --mount "$M1" "./$T/conf")" "$(quorumfs log "$M1/$T/other")"
+    by mount rollback
+    diff -r good "$D"
+    rm -r "$D"
+    by mount rollback "$began"
+    diff -r good "$D"
+    same 'file behind the link' "$(<"$T/conf/f")" 2
 }
 
 @test "they name the target of a link inside the tree, if that has changed" {
@@ -261,6 +317,17 @@ dry run: 0 to add, 1 to change, 0 to remove"
     echo new >good/a
     ends_with 1 'Read-only file system' quorumfs publish --mount "$S/reader" good "$T/conf"
     ends_with 1 'Read-only file system' quorumfs publish --mount "$S/reader" good "$T/conf" -n
+}
+
+@test "at the socket of a reader with --write, it fails outside those paths" {
+    quorumfs init confined --join "$(quorumfs invite "$M1" --reader --leaf --write "$T/own")"
+    "$QUORUMFS" serve confined --etcd off &>out 3>&- &
+    jobs+=("$!")
+    wait_until 60 quorumfs get --mount "$S/confined" "$T/conf/a"
+    echo new >good/a
+    ends_with 1 'Read-only file system' quorumfs publish --mount "$S/confined" good "$T/conf"
+    ends_with 1 'Read-only file system' quorumfs publish --mount "$S/confined" good "$T/conf" -n
+    quorumfs publish --mount "$S/confined" good "$T/own" -n
 }
 
 @test "nobody is named as the writer when a lease has expired" {

@@ -231,10 +231,13 @@ static void warn_of_unfinished_save(struct copy *p)
         buf_clear(p->c->why);
         p->c->outage = 0;
     } else if (save.last_rev) {
+        const char *advice =
+            client_format(p->c, "; to undo that save, name revision %" PRId64, save.undo_rev);
+
         client_warn("revision %" PRId64 " is in the middle of a save (revisions %" PRId64
-                    " to %" PRId64 "), so files may be missing or unfinished there; to undo that "
-                    "save, name revision %" PRId64,
-                    p->source_rev, save.steps.list->rev, save.last_rev, save.undo_rev);
+                    " to %" PRId64 "), so files may be missing or unfinished there%s",
+                    p->source_rev, save.steps.list->rev, save.last_rev,
+                    save.undo_rev ? advice : "");
     }
     listed_save_fini(&save);
 }

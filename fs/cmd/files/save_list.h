@@ -9,7 +9,9 @@
 
 struct listed_save {
     int64_t last_rev;    /* 0: there is no save, and nothing to free */
-    int64_t undo_rev;    /* a rollback to this one undoes it */
+    int64_t undo_rev;    /* a rollback to this one undoes it; 0: none is known */
+    const char *file;    /* that it has given a content, borrowed from `steps`; NULL: none */
+    bool is_unchanged;   /* it has changed nothing, or only times */
     struct events steps; /* oldest first */
     struct events net;   /* what they have changed together; empty: the steps say that best */
 };
@@ -25,11 +27,11 @@ struct save_list {
  */
 int save_list_open(struct client *c, const char *path, int64_t since, int64_t last,
                    struct save_list *list);
-/* Leaves out the saves that have changed nothing, or only times. */
+/* A save that has changed nothing is listed too, so each call has little to do. */
 int save_list_next(struct save_list *list, struct listed_save *out);
 void save_list_close(struct save_list *list);
 
-/* Finds the save that has begun at that revision, but has not ended. It has no `net`. */
+/* Finds the save that has begun at that revision, but has not ended. */
 int save_list_find_around(struct client *c, const char *path, int64_t rev, struct listed_save *out);
 void listed_save_fini(struct listed_save *save);
 
