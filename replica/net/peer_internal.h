@@ -11,7 +11,7 @@ enum {
     PEER_GREETING_MS = 3000,      /* to connect, and again to be greeted */
     PEER_BACKOFF_MIN_MS = 50,     /* before the second attempt; doubled each time */
     PEER_BACKOFF_MAX_MS = 1000,   /* a member that comes back is not waited for longer than that */
-    PEER_REDIAL_MS = 200,         /* between two SYNs to a member whose connection has worked */
+    PEER_REDIAL_MS = 150,         /* between two SYNs to a member whose connection has worked */
     PEER_LATELY_MS = 60000,       /* within this time */
     PEER_REFUSED_MS = 5000,       /* when the other side does not want us: nothing will change soon */
     PEER_SOON_MS = 300,           /* after a refusal that concerns only one process */
@@ -42,7 +42,6 @@ struct peer { /* our connection to one member */
     int64_t deadline_ms;              /* PAUSE: next attempt. CONNECTING, GREETING: given up. UP: next ping */
     int64_t backoff_ms;               /* of the next pause */
     int64_t worked_ms;                /* when a connection had last been up for a second; 0: never */
-    unsigned n_attempts;              /* since then */
     int64_t dialed_ms;                /* when the attempt under way began */
     bool redials;                     /* CONNECTING: it dials again at the deadline, and is not given up */
     char address[PEER_ADDRESS_SIZE];  /* of the attempt under way */

@@ -239,16 +239,13 @@ static bool find_address(struct peer *peer)
     return peer->address[0];
 }
 
-/* An attempt dials again soon, but leaves a far member the time to answer. In every third one the last SYN gets a second,
- * in case the way has become longer. */
 static void plan_attempt(struct peer *peer)
 {
-    const int64_t wait_ms = MAX(PEER_REDIAL_MS, 3 * peer->round_trip_ns / 1000000);
-    const int64_t last_wait_ms = peer->n_attempts % 3 == 0 ? MAX(wait_ms, 1000) : wait_ms;
+    const int64_t wait_ms = MAX(PEER_REDIAL_MS, 2 * peer->round_trip_ns / 1000000);
     const int64_t redial_ms = peer__now_ms(peer->peers) + wait_ms;
     const int64_t end_ms = peer->dialed_ms + PEER_GREETING_MS;
 
-    peer->redials = has_worked_lately(peer) && redial_ms + last_wait_ms <= end_ms;
+    peer->redials = has_worked_lately(peer) && redial_ms < end_ms;
     peer->deadline_ms = peer->redials ? redial_ms : end_ms;
 }
 
@@ -272,7 +269,6 @@ static void begin(struct peer *peer)
     p->handles++;
     peer->phase = PEER_CONNECTING;
     peer->dialed_ms = peer__now_ms(p);
-    peer->n_attempts++;
     plan_attempt(peer);
 }
 
@@ -328,7 +324,6 @@ void peer__timeout(struct peer *peer)
     case PEER_UP:
         peer->backoff_ms = PEER_BACKOFF_MIN_MS; /* not sooner: it may be of a kind that breaks each time, with a line in the log */
         peer->worked_ms = peer__now_ms(peer->peers);
-        peer->n_attempts = 0;
         ping(peer);
         peer->deadline_ms = peer__now_ms(peer->peers) + PEER_PING_MS;
         break;

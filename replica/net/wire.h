@@ -50,7 +50,7 @@ void wire_close(struct wire *c, void (*closed)(void *data), void *data);
 
 const struct tls *wire_tls(const struct wire *c); /* NULL: in the clear */
 void wire_prefer_ip4(struct wire *c);    /* right after wire_connect: a name is tried by IPv4 first */
-void wire_redial(struct wire *c);        /* if the last address has not answered yet, it gets a new SYN in place of the old one */
+void wire_redial(struct wire *c);        /* an address that has not answered yet gets another SYN. The next call looks for its answer */
 /* Once it is up: what was sent and is not acknowledged for so long breaks the connection. */
 void wire_set_timeout(const struct wire *c, unsigned ms);
 /* The kernel takes no more while it has so many bytes that it could not send yet. Those in flight do not count. */
