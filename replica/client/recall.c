@@ -22,25 +22,28 @@ static bool lacks_condition(const struct replica_request *req)
            how->amendment(req).condition;
 }
 
-/* A reset begins all transfers anew. So a slow connection is not reset beside a large command that
- * is being repeated already, which might otherwise never arrive. */
+/* A reset begins all transfers anew. So a connection that still delivers is reset only for a large
+ * command, and not beside another large one, whose caller's time would run out. */
 void recall_tick(struct replica *r, bool is_slow)
 {
     struct submit *s = &r->submit;
     Qfs__Recall recall = QFS__RECALL__INIT;
-    bool is_due = false, is_abandoned = false, repeats_large = false;
+    bool is_due = false, recalls_large = false, needs_large = false;
 
     pthread_mutex_lock(&s->lock);
     for (const struct replica_request *req = s->proposed.head; req; req = req->priv.next) {
-        if (recall_drops(req) || lacks_condition(req)) {
-            is_due = true;
-            is_abandoned = is_abandoned || has_lost_caller(req);
-        } else if (req->priv.command.flags & SUBMIT_SENT) {
-            repeats_large = repeats_large || req->priv.command.bytes.len >= SUBMIT_LARGE_BYTES;
-        }
+        const bool is_recalled = recall_drops(req) || lacks_condition(req);
+
+        is_due = is_due || is_recalled;
+        if (req->priv.command.bytes.len < SUBMIT_LARGE_BYTES)
+            continue;
+        if (is_recalled && has_lost_caller(req))
+            recalls_large = true;
+        else
+            needs_large = true;
     }
     pthread_mutex_unlock(&s->lock);
-    recall.even_if_moving = is_slow && is_abandoned && !repeats_large;
+    recall.even_if_moving = is_slow && recalls_large && !needs_large;
     if (is_due)
         (void)member_send(r, s->receiver, MESSAGE(RECALL, recall, &recall), NULL, 0);
 }

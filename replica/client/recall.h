@@ -3,8 +3,9 @@
  *
  * A late command waits in a socket, from which nothing can be taken back except by a reset of the
  * connection. So the machine sends a Recall after it, at each tick. Each sender on the way resets
- * its connection if that is stuck. The first one also does so if it is only slow. The next stream
- * leaves the command out, or has it with the condition that it needs now.
+ * its connection if that is stuck. The first one also does so if a large command is
+ * only slow. The next stream leaves the command out, or has it with the condition that it needs
+ * now.
  *
  * A reset does not reach packets that have left the socket. These can wait for seconds too, as for
  * ARP after a cable was pulled. They are few, so the leader can tell by their age that they are

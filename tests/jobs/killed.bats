@@ -155,8 +155,9 @@ has_sent() { (($(sent_to_leader) > $1)); }
     everywhere "$T" newer
 }
 
-@test "but calls that are killed again and again do not keep another one from arriving" {
-    local writer
+@test "but calls that are killed beside a large write do not make that begin anew" {
+    local writer resets
+    resets=$(grep -c 'made anew' "$M2.log") || true
     head -c 600000 /dev/urandom >"$QFS_ROOT/$T"
     write_on 2 "$T.small" old
     throttle 1 1mbit
@@ -165,4 +166,21 @@ has_sent() { (($(sent_to_leader) > $1)); }
     while process_runs $writer; do timeout -s KILL 0.3 chmod 600 "$M2/$T.small" || true; done
     wait $writer
     cmp "$QFS_ROOT/$T" "$M1/$T"
+    same resets "$(grep -c 'made anew' "$M2.log")" "$resets"
+}
+
+@test "a process that shares the descriptor learns that a killed fsync was dropped" {
+    write_on 2 "$T" 0123456789
+    actor_start A setsid
+    A open 3 "$M2/$T" w
+    A write 3 AB
+    actor_fork A B
+    unplug 2
+    actor_send B fsync 3
+    becomes 'commands on their way' 1 commands_waiting 2
+    actor_signal B KILL
+    nap 0.8
+    plug 2
+    wait_until 60 grep -q "commit of \"/\?$T\" .* failed" "$M2.log"
+    A fails ETIMEDOUT fsync 3
 }
