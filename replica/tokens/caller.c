@@ -171,33 +171,36 @@ static int greet(struct token_caller *c, struct access_token *token, struct buf 
     return err;
 }
 
-static int connect_once(struct token_caller *c, struct access_token *token,
-                        const struct dial_request *request, struct token_route *route,
-                        struct buf *why)
+static int introduce(struct token_caller *c, struct access_token *token,
+                     const struct dial_request *request, struct buf *why)
 {
-    int err = dial_member(request, route, &c->talk, why);
+    const int err = judge_member(c, &token->members, request->pki, request->member, why);
 
-    if (!err)
-        err = judge_member(c, &token->members, request->pki, request->member, why);
     return err ? err : greet(c, token, why);
 }
 
-/* A private address may be that of another machine in the proxy's network, or in ours. So if a
- * stranger answers on one route, the other one is tried. */
+/* A private address may be that of another machine in the proxy's network, or in ours. And a proxy
+ * may answer TLS itself. So if a stranger answers on one route, the other one is tried. */
 static int connect_by_any_route(struct token_caller *c, struct access_token *token,
                                 struct dial_request request, struct token_route *route,
                                 struct buf *why)
 {
-    int err = connect_once(c, token, &request, route, why);
+    int err = dial_member(&request, route, &c->talk, why);
+    bool met_stranger;
 
-    if (err != QE_PERM || !request.proxy)
+    if (err)
+        return err;
+    err = introduce(c, token, &request, why);
+    met_stranger = err == QE_PERM || (err == QE_IO && route->is_proxied);
+    if (!met_stranger || !request.proxy)
         return err;
     buf_printf(why, "%s", route->is_proxied ? " (through the proxy), and directly: " : ", and ");
     if (route->is_proxied)
         request.proxy = NULL;
     else
         request.skips_direct = true;
-    return connect_once(c, token, &request, route, why);
+    err = dial_member(&request, route, &c->talk, why);
+    return err ? err : introduce(c, token, &request, why);
 }
 
 static const char *proxy_for(const struct token_network *network, const char *address)

@@ -41,7 +41,7 @@ struct token_waiting {
     int cancel_fd;      /* may be -1 */
     int patience_ms;    /* how long a member may be silent */
     int handshake_ms;   /* a shorter limit until TLS is up, which gives QE_AGAIN; 0: none */
-    int other_route_ms; /* the same for reaching it by one route, when the other one has failed */
+    int other_route_ms; /* the same for a lookup, and for one route when the other has failed */
 };
 
 /* How the last connection was made. The next one tries that first. It begins as zeros. */

@@ -172,11 +172,13 @@ static void resolve_now(struct attempt *a)
         freeaddrinfo(list);
 }
 
-/* A silent name server must not hold up the other route. */
+/* A silent name server must hold up neither the other route nor the other members. A lookup that
+ * is put off goes on, and the next attempt takes its answer. */
 static void begin(struct attempt *a)
 {
     struct dial *d = a->dial;
     const char *fault = a->route.is_proxied ? proxy_parse(d->request->proxy, &a->next) : NULL;
+    const int put_off_ms = d->request->waiting.other_route_ms;
     struct sockaddr_storage sa;
 
     if (fault) {
@@ -186,8 +188,8 @@ static void begin(struct attempt *a)
     }
     if (!a->route.is_proxied)
         a->next = d->target;
-    enter(a, RESOLVES, NEVER);
-    if (d->n > 1 && !address_literal(&a->next, &sa)) {
+    enter(a, RESOLVES, put_off_ms ? put_off_ms : NEVER);
+    if (!address_literal(&a->next, &sa)) {
         d->has_loop = d->has_loop || !uv_loop_init(&d->loop);
         a->lookup = d->has_loop ? lookup_start(&d->loop, &a->next, resolved_cb, a) : NULL;
     }
@@ -338,6 +340,8 @@ static void time_out(struct attempt *a)
 {
     if (a->stage == WAITS)
         begin(a);
+    else if (a->stage == RESOLVES)
+        fail(a, QE_AGAIN, ADDRESS_RESOLVER_IS_SLOW);
     else if (a->stage == CONNECTS)
         leave_address(a, ETIMEDOUT);
     else

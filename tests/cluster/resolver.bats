@@ -83,6 +83,12 @@ teardown() {
     start 1
 }
 
+@test "nor a command with a token" {
+    q token create via --read f --via silent.test:7401 -o "$QFS_ROOT/via.token" --mount "$QFS_ROOT/m1"
+    touch "$QFS_ROOT/names.silent"
+    same value "$(RES_OPTIONS='timeout:30 attempts:5' at 1 timeout 25 "$QUORUMFS" get f --token-file "$QFS_ROOT/via.token")" first
+}
+
 @test "a slow resolver only delays a join, the check of a joined reader, and a token" {
     silence_first_server
     QUORUMFS_TEST_SILENCE_MS=3500 q init "$QFS_ROOT/dnew" --join "$(q invite "$QFS_ROOT/m1" --reader)" --listen 10.77.0.1:7404

@@ -248,6 +248,18 @@ useless_proxies() {
     wait_until 30 grep 'CONNECT host1:7400' "$S/tinyproxy.log"
 }
 
+@test "and if something behind the proxy answers TLS itself" {
+    start_cluster 1 host1
+    printf '10.77.0.2 host1\n' >"$S/hosts2"
+    openssl req -x509 -newkey ed25519 -nodes -subj /CN=inspector -keyout "$S/pem" -out "$S/pem" 2>/dev/null
+    printf '%s\n' 'frontend inspector' 'mode tcp' 'timeout client 30s' \
+        "bind :7400 ssl crt $S/pem alpn quorumfs-token" >"$S/inspector.cfg"
+    in_background 2 haproxy -db -f "$S/inspector.cfg" &>"$S/inspector.log"
+    wait_until 30 listens 2 7400
+    start_proxy
+    HTTPS_PROXY=$PROXY puts --via host1:7400
+}
+
 @test "loopback never goes to the proxy" {
     start_cluster 1 host1
     firewall 1 output 'ip daddr 10.77.0.2 counter reject'
