@@ -243,10 +243,11 @@ bool member_failed(struct replica *r);
 /* The loop's, with each tick: for how long the process has stood still since the last call, or 0. */
 static inline int64_t loop_paused_ns(struct replica *r, int64_t now_ns)
 {
+    const int64_t several_ticks_ns = 500000000; /* of a reader, whatever the election timeout is */
     const int64_t gap_ns = r->loop.ran_ns ? now_ns - r->loop.ran_ns : 0;
 
     r->loop.ran_ns = now_ns;
-    return gap_ns > r->election_ns ? gap_ns : 0;
+    return gap_ns > r->election_ns && gap_ns > several_ticks_ns ? gap_ns : 0;
 }
 
 #endif
