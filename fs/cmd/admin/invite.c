@@ -122,7 +122,7 @@ static int invite(struct client *c, const struct invite_terms *t)
     if (n == 0)
         return client_fail(
             c, "no member has an address that others can reach: start one with the setting listen, "
-               "or behind NAT with advertise");
+               "and behind NAT also with advertise");
     if (!t->kind && closed && strcmp(closed, "yes") != 0)
         return client_fail(
             c,
