@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
-# The leader restarts while its kernel still has seconds of messages for a member on a slow link.
+# The leader restarts while it still has seconds of messages for a member on a slow link. They are in
+# its kernel, and outlive the process, only if either side is older than 0.10.0.
 # shellcheck disable=SC2154
 load ../lib/harness
 load ../lib/cluster
@@ -21,7 +22,9 @@ unsent_bytes() {
 write_more() { timeout 60 dd if=/dev/urandom of="$M1/$T" bs=500k count=1 conv=fsync status=none; }
 
 # The link needs three seconds for that.
-has_backlog() { (($(unsent_bytes) >= 375000)) || { write_more && false; }; }
+is_in_kernel() { (($(unsent_bytes) >= 375000)); }
+is_in_queue() { (($(said_by 1 revision) - $(said_by 3 revision) >= 2)); }
+has_backlog() { "${BACKLOG:-is_in_kernel}" || { write_more && false; }; }
 
 # A ping is sent each second, so one waits in a backlog that has lasted for longer.
 keep_backlog() {
@@ -47,9 +50,21 @@ restart_leader() { # restart_leader stop|kill
 }
 
 @test "restarts of the leader beside a member on a link of 1 Mbit/s ban nobody" {
-    local round ways=(kill stop)
+    local round ways=(kill stop) BACKLOG=is_in_queue
     for round in $(seq "$(rounds_of 2 200)"); do
         echo "round $round"
+        restart_leader "${ways[round % 2]}"
+    done
+    same ids "$(said_by 1 member) $(said_by 2 member) $(said_by 3 member)" '1 2 3'
+}
+
+# bats test_tags=slow
+@test "nor does the upgrade of a leader of 0.9.0, whose kernel goes on sending" {
+    local old round ways=(kill stop)
+    old=$("$QFS_LIB/release.sh" 2eae02ab)
+    for round in $(seq "$(rounds_of 2 100)"); do
+        member_stop 1
+        QUORUMFS=$old members_start 1
         restart_leader "${ways[round % 2]}"
     done
     same ids "$(said_by 1 member) $(said_by 2 member) $(said_by 3 member)" '1 2 3'
