@@ -6,7 +6,8 @@ bool message_is_urgent(const Qfs__PeerMessage *m)
     case QFS__PEER_MESSAGE__KIND_KEEP_ALIVE:
     case QFS__PEER_MESSAGE__KIND_KEEP_ALIVE_ANSWER:
     case QFS__PEER_MESSAGE__KIND_RECALL:
-    case QFS__PEER_MESSAGE__KIND_TERM_CHECK: /* a leader answers no keepalive without it */
+    case QFS__PEER_MESSAGE__KIND_STATUS_POLL: /* or a machine that is behind would count as away */
+    case QFS__PEER_MESSAGE__KIND_TERM_CHECK:  /* a leader answers no keepalive without it */
         return true;
     case QFS__PEER_MESSAGE__KIND_MAIL:
         return m->mail->is_urgent;

@@ -127,6 +127,8 @@ rollout_later() {
         fails_with '1 did not answer' quorumfs rollout "$M1/$T"
         nap 0.5
     done
+    mkdir "$S/next" && cp "$M1/$T"/* "$S/next" && echo second >"$S/next/conf"
+    fails_with 'was not taken in time' quorumfs publish "$S/next" "$M1/$T" --wait --timeout 3s
     in_network 4 nft flush ruleset
     QFS_NAP=0.5 wait_until 60 quorumfs rollout "$M1/$T"
     cmp "$M1/$T/large" "$S/live/large"

@@ -99,6 +99,20 @@ drop_all_to() { in_netns "$1" nft 'table ip tunnel { chain input { type filter h
     ((quick >= 5))
 }
 
+# bats test_tags=timed
+@test "and it is not kept out if its way is much longer after the cut" {
+    local healed
+    allow_log 'majority'
+    nap 1.1
+    drop_all_to 3
+    wait_until 30 is_disconnected 3
+    move_away 3 700 0
+    tunnel
+    healed=$SECONDS
+    wait_until 30 caught_up 3
+    ((SECONDS - healed <= 8))
+}
+
 # ---- Beside somebody else's large write ----
 
 # publish_megabytes N: on member 1, in files of 5 MB.
@@ -110,6 +124,9 @@ publish_megabytes() {
 }
 
 lease_of() { echo "$QFS_ROOT/m$1/.quorum/leases/$T.$1${2:-}"; } # lease_of MACHINE [SUFFIX]
+
+# A machine that is away has a line with only its id and name.
+is_not_away() { within 30 cat "$M1/.quorum/followers" >"$S/followers" && ! grep -qP "^$1\t[^\t]*\$" "$S/followers"; }
 
 grant() { # grant MACHINE SUFFIX TTL
     mkdir "$(lease_of "$1" "$2")" && echo "$3" >"$(lease_of "$1" "$2")/ttl"
@@ -127,6 +144,16 @@ grant() { # grant MACHINE SUFFIX TTL
         (($(within 30 cat "$(lease_of "$id")/remaining") > 3500))
         (($(said_by "$id" revision) < $(said_by 1 revision)))
     done
+}
+
+# bats test_tags=timed
+@test "machines that are behind do not count as away" {
+    local id
+    throttle 3 3mbit
+    throttle 4 3mbit
+    publish_megabytes 20
+    for id in "${FAR[@]}"; do wait_until 30 is_not_away "$(said_by "$id" member)"; done
+    (($(said_by 3 revision) < $(said_by 1 revision)))
 }
 
 # Each machine has a job under `quorumfs lock`, a lease that the daemon renews, and one that a
