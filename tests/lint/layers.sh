@@ -86,4 +86,21 @@ forbid_text '\b(proc_see|proc_call_of|caller_see)\(' "fs/mount/($guessing)" 'no 
 # Two of these wait for the FUSE loop: kernel.h says which.
 forbid_text 'fuse_lowlevel_notify_(inval|delete)' 'fs/mount/host/kernel\.c' 'the kernel is told to drop something by fs/mount/host/kernel.h'
 forbid_text 'fuse_reply_(open|create)\(' 'fs/mount/host/opened\.c|fs/mount/inotify/replay_view\.c' 'an open file gets its number from fs/mount/host/opened.h'
+
+# Only replica/tokens/report.c knows the fields of a follower's report. The functions in `others`
+# have tabs for other reasons: the masking of bytes, the file `parts`, the output of a check, and a
+# member's file of absent followers.
+others='add_reports|reports_forget|filter_token|one_line|key_length|append_(key|connection|reports)|replica_forget_follower|take_report|tend_lost'
+for file in replica/fleet/{delays,reports,status_poll}.c replica/tokens/{absent,tell}.c fs/service/request/filter.c \
+    fs/mount/control/{delays,readers}.c fs/cmd/files/{pending,reports,rollout}.c fs/cmd/follow/{follow,mounted,remote}.c; do
+    [ ! -e "$file" ] || awk -v others="[ *]($others)[(]" '
+        /^[a-z].*[(]/ { is_other = $0 ~ others }
+        /^}/ { is_other = 0 }
+        { sub(/\/\*.*/, "") }
+        /\\t|%0A/ && !is_other {
+            print FILENAME ":" FNR ": a report is split and joined by replica/tokens/report.h"
+            bad = 1
+        }
+        END { exit bad }' "$file" || bad=1
+done
 exit $bad

@@ -62,6 +62,38 @@ total_is() { [ "$(awk -v name="quorumfs_$1" '$1 == name { n += $2 } END { print 
     quorumfs rollout "$M1/$T" | grep 'nobody follows it'
 }
 
+is_lost_at() { [ "$(grep -cP "^0\t$T\t.*\tlost\t" "$M1/.quorum/followers")" = "$1" ]; } # members
+
+# remember_lost MEMBER COPY: it has lost a process of one follower with a delay, which had that copy.
+remember_lost() {
+    member_end "$1"
+    printf 'delay 3600\n0 %s %s %s %s\tweb:/live\t%s\n' "$EPOCHSECONDS" "$2" "$1" "$T" "$T/nginx" \
+        >"$QFS_ROOT/d$1/followers"
+    members_start "$1" && wait_all_serve && cd "$S" || return 1
+}
+
+# bats test_tags=slow
+@test "root and a user judge a follower that is lost at two members by its newer copy" {
+    local i roller copies=()
+    chown -R 1234 "$M1/$T/nginx"
+    for i in 0 1 2; do
+        write_on 1 "$T/nginx/conf" "content $i"
+        copies+=("$(on 1 rev)")
+    done
+    remember_lost 2 "${copies[0]}"
+    wait_until 60 is_lost_at 1
+    for roller in quorumfs as_user; do
+        fails_with 'taken yet' "$roller" rollback "$M1/$T/nginx" --now -n
+    done
+    remember_lost 3 "${copies[1]}"
+    wait_until 60 is_lost_at 2
+    for roller in quorumfs as_user; do
+        "$roller" rollback "$M1/$T/nginx" --now -n 2>said
+        same "the doubts of $roller" "$(grep -c 'cannot ask' said)" 0
+    done
+    quorumfs rollout "$M1/$T" --forget
+}
+
 # bats test_tags=slow
 @test "a follower that has moved to another member, and has departed there, is not lost" {
     follower a --via "$(<"$M1/.quorum/members/3/address")" && rollout_says '1 runs it'
