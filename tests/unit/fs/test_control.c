@@ -12,6 +12,7 @@
 
 #include "fs/service/log/at_name.h"
 #include "fs/mount/control/tree.h"
+#include "fs/service/request/request.h"
 #include "fs/mount/wait/pending.h"
 
 /* ---- Fixture ------------------------------------------------------------------------------------------------------------------- */
@@ -207,6 +208,45 @@ static void test_table_is_consistent(void **state)
     assert_null(control__view_of(fs_node((enum fs_view)999, 1)));
 }
 
+static const struct request_row *served_row(const char *name)
+{
+    size_t n;
+    const struct request_row *rows = request_rows(&n);
+
+    for (size_t i = 0; i < n; i++)
+        if (!strcmp(rows[i].name, name))
+            return &rows[i];
+    return NULL;
+}
+
+/* A new file has to get a row in both tables, or a place in the list here. */
+static void test_files_are_the_same_without_a_mount(void **state)
+{
+    size_t n_mounted, n_served, n_compared = 0;
+    const struct control_row *rows = control__rows(&n_mounted);
+    struct buf only_mounted = {0};
+
+    (void)state;
+    for (const struct control_row *row = rows; row < rows + n_mounted; row++) {
+        const struct request_row *served = served_row(row->name);
+        const bool is_read_only = !strcmp(row->name, "followers"); /* only followers on a mount write it */
+
+        if (!served && !row->view)
+            assert_int_equal(buf_printf(&only_mounted, "%s ", row->name), 0);
+        if (!served)
+            continue;
+        n_compared++;
+        if (served->read != row->read || served->command != (is_read_only ? NULL : row->command) || served->child != row->child ||
+            served->newest != row->newest || served->members_only != row->members_only ||
+            !served->read_slowly != !(row->open || row->view))
+            fail_msg("the two rows of \"%s\" differ", row->name);
+    }
+    request_rows(&n_served);
+    assert_int_equal(n_compared, n_served);
+    assert_string_equal(buf_cstr(&only_mounted), "README locked-inodes metrics why ");
+    buf_fini(&only_mounted);
+}
+
 static void test_names_of_at(void **state)
 {
     static const struct { const char *name; enum at_kind kind; int64_t value; } names[] = {
@@ -338,6 +378,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(table_is_consistent), TEST(names_of_at), TEST(unknown_nodes_are_refused), TEST(config_write), TEST(lines_are_one_command), TEST(compacting_again_does_nothing),
         TEST(bad_values), TEST(all_or_nothing), TEST(read_only_rows), TEST(long_writes), TEST(without_quorum),
+        TEST(files_are_the_same_without_a_mount),
     };
 
     return cmocka_run_group_tests(tests, open_tree, close_tree);
