@@ -8,7 +8,7 @@
 
 #include "fs/common/settings/opts.h"
 
-/* The rows of fs/cmd/rows_*.c say how each option is spelled. */
+/* The rows of fs/cmd/cli/rows_*.c say how each option is spelled. */
 enum client_option {
     CLIENT_MOUNT,
     CLIENT_DRY_RUN,
