@@ -205,6 +205,27 @@ only_reads_are_served() {
     everywhere "$T/a.conf" old
 }
 
+@test "stale: a job that holds a lock reads no other file, and other sessions do" {
+    local n jobs=()
+    use 4s --offline-reads stale --timeout 2s
+    mkfifo "$S"/go{1,r}
+    for n in 1 r; do
+        setsid -w flock "$QFS_ROOT/m$n/$T/lock$n" sh -c 'echo held; read -r _ <"$0"; exec cat "$1"' \
+            "$S/go$n" "$QFS_ROOT/m$n/$T/a.conf" &>"$S/out$n" 3>&- &
+        jobs+=($!)
+        wait_until 60 grep -qx held "$S/out$n"
+    done
+    become_stale
+    for n in 1 r; do
+        holds "$QFS_ROOT/m$n/$T/a.conf" 'old\n'
+        echo >"$S/go$n"
+        wait_until 60 grep -qE "^old|$TIMED_OUT" "$S/out$n"
+    done
+    regain_majority
+    wait "${jobs[@]}" || true
+    for n in 1 r; do grep "$TIMED_OUT" "$S/out$n"; done
+}
+
 @test "stale: reads work after a crash and a start without a majority, and do not go back" {
     local options=(--offline-reads stale --timeout 1s --reads-behind 0)
     use 1h "${options[@]}"

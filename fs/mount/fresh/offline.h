@@ -13,7 +13,13 @@ enum offline_verdict {
     OFFLINE_HAND_OVER, /* the next daemon should serve it */
 };
 
-enum offline_caller { OFFLINE_UNKNOWN, OFFLINE_PROGRAM, OFFLINE_INIT, OFFLINE_WRITER_OR_COMMAND };
+enum offline_caller {
+    OFFLINE_UNKNOWN,
+    OFFLINE_PROGRAM,
+    OFFLINE_INIT,
+    OFFLINE_UNDER_LOCK,
+    OFFLINE_WRITER_OR_COMMAND
+};
 
 struct offline_read {
     fuse_req_t req;

@@ -8,28 +8,28 @@
 enum { SEARCH_MS = 20, PAUSE_MS = 80 }; /* the loop searches for so long, and then pauses */
 
 struct lock_search {
-    const struct handle *writer;
+    struct fs *fs;
+    pid_t session;
     int budget;
     bool is_found;
 };
 
 /* In `(flock 9; job) 9>FILE` the process that took the lock has ended, so its open file counts too.
  */
-static bool is_of_same_session(const struct handle *writer, const struct store_lock *lock)
+static bool is_of_session(struct fs *fs, pid_t session, const struct store_lock *lock)
 {
-    const struct inode *in =
-        lock->class == STORE_LOCK_NAMED ? NULL : inode_find(writer->fs, lock->ino);
+    const struct inode *in = lock->class == STORE_LOCK_NAMED ? NULL : inode_find(fs, lock->ino);
 
     for (const struct handle *h = in ? handle_first(in) : NULL; h; h = handle_next(h))
-        if ((h->n_locks || h->lock_lost) && h->session == writer->session)
+        if ((h->n_locks || h->lock_lost) && h->session == session)
             return true;
-    return proc_session(lock->pid) == writer->session;
+    return proc_session(lock->pid) == session;
 }
 
 static bool search_lock(void *data, const struct store_lock *lock)
 {
     struct lock_search *search = data;
-    const bool may_hold = lock->token && is_of_same_session(search->writer, lock);
+    const bool may_hold = lock->token && is_of_session(search->fs, search->session, lock);
 
     search->budget--;
     search->is_found = may_hold || search->budget <= 0;
@@ -44,10 +44,9 @@ static uint64_t session_of_locks(const struct fs *fs)
     return !session && fs->notebook ? fs->notebook->session.id : session;
 }
 
-bool job_may_hold_lock_within(const struct handle *writer, int *budget)
+bool job_may_hold_lock_within(struct fs *fs, pid_t session, int *budget)
 {
-    struct fs *fs = writer->fs;
-    struct lock_search search = {.writer = writer, .budget = *budget};
+    struct lock_search search = {.fs = fs, .session = session, .budget = *budget};
     const int err = store_locks_of(fs->reader, session_of_locks(fs), NULL, search_lock, &search);
 
     *budget = search.budget;
@@ -64,7 +63,7 @@ bool job_find_lock(const struct handle *writer, bool *may_hold)
         table->lock_searches_began_ns = began_ns;
     if (began_ns - table->lock_searches_began_ns >= SEARCH_MS * MS)
         return false;
-    *may_hold = job_may_hold_lock_within(writer, &budget);
+    *may_hold = job_may_hold_lock_within(writer->fs, writer->session, &budget);
     table->lock_search_ended_ns = clock_boottime_ns();
     return true;
 }

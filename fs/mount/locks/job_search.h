@@ -1,4 +1,5 @@
-/* Whether a write was made under a lock on any file, as in `flock LOCK sh -c 'echo v > f'`. */
+/* Whether a write or a read is made under a lock on any file, as in `flock LOCK sh -c 'echo v >
+ * f'`. */
 #ifndef QFS_FS_JOB_LOCK_H
 #define QFS_FS_JOB_LOCK_H
 
@@ -6,10 +7,11 @@
 
 enum { JOB_LOCKS_SEARCHED_MAX = 100000 };
 
-/* Whether a process of the writer's session holds a lock. Each lock that is looked at is taken off
+/* Whether a process of that session holds a lock. Each lock that is looked at is taken off
  * `*budget`. The answer is also yes if that is used up, or the store cannot be read. FUSE loop. */
-bool job_may_hold_lock_within(const struct handle *writer, int *budget);
-/* The same with a budget of its own. False: the loop has searched enough for now, so ask later. */
+bool job_may_hold_lock_within(struct fs *fs, pid_t session, int *budget);
+/* The same for a writer, with a budget of its own. False: the loop has searched enough for now, so
+ * ask later. */
 bool job_find_lock(const struct handle *writer, bool *may_hold);
 
 #endif
