@@ -137,6 +137,21 @@ only_reads_are_served() {
     actor_end A ENOENT
 }
 
+@test "wait: df answers, and a listing of the root that is opened in the same way waits" {
+    local n
+    use 4s --offline-reads wait --timeout 1s --close-timeout 10m
+    lose_majority
+    for n in 1 r; do within 30 df "$QFS_ROOT/m$n"; done
+    python3 -c 'import os, sys
+root = os.open(sys.argv[1], os.O_RDONLY)
+print("open", flush=True)
+sys.exit(sys.argv[2] not in os.listdir(root))' "$M1" "$T" >"$S/out" 3>&- &
+    wait_until 60 grep -qx open "$S/out"
+    waits $!
+    regain_majority
+    wait $!
+}
+
 @test "wait: reads outlast a clean restart" {
     needs_linux 6.9 "resending of requests"
     local options=(--offline-reads wait --timeout 1s --close-timeout 10m)

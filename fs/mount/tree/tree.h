@@ -80,7 +80,11 @@ void file_drop(struct handle *h); /* the reply did not reach its caller, who was
 
 void dir_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 void dir_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi);
-bool dir_is_fresh(const struct fuse_file_info *fi); /* nothing of the listing was read yet */
+/* df opens the root only for its fstatfs, and has to work without a majority. So an open of the root
+ * without O_DIRECTORY, which opendir(3) always has, leaves the gate to its first READDIR. */
+bool dir_open_is_bare(fuse_ino_t node, const struct fuse_file_info *fi);
+/* Whether a READDIR begins a listing for which no OPENDIR has passed the gate, as after rewinddir. */
+bool dir_read_needs_gate(const struct fuse_file_info *fi, off_t off);
 int dir_revive(struct fs *fs, struct note *n);      /* after a restart. 0 or QE_NOMEM */
 int dir_entries(const struct note *n, struct buf *out); /* all, as READDIR gives them. QE_STALE: an earlier daemon had them, or they cannot be listed */
 
