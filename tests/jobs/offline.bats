@@ -152,6 +152,29 @@ sys.exit(sys.argv[2] not in os.listdir(root))' "$M1" "$T" >"$S/out" 3>&- &
     wait $!
 }
 
+said_offline() { [ "$(grep -c 'has lost the majority' "$M1.log")" -gt "$1" ]; }
+
+# The harness would look at .quorum as soon as there is a mount.
+@test "wait: after a start without a majority, status answers beside calls that wait in the root" {
+    local before creator
+    member_end 1
+    member_pause 2
+    before=$(grep -c 'has lost the majority' "$M1.log") || true
+    QUORUMFS_OFFLINE_READS=wait QUORUMFS_TIMEOUT=1s QUORUMFS_CLOSE_TIMEOUT=10m on 1 daemon_launch
+    wait_until 60 said_offline "$before"
+    actor_start A
+    actor_begin A stat "$M1/missing"
+    waits "${ACTOR_PID[A]}"
+    flock -n "$M1/lock" true 3>&- &
+    creator=$!
+    wait_until 30 grep -q '^State:.D' "/proc/$creator/status" # for the lock of the root
+    "$QUORUMFS" status "$M1" &>"$S/status" 3>&- &
+    wait_until 30 grep -q 'writes are refused' "$S/status"
+    regain_majority
+    actor_end A ENOENT
+    wait "$creator" || true # it may have timed out
+}
+
 @test "wait: reads outlast a clean restart" {
     needs_linux 6.9 "resending of requests"
     local options=(--offline-reads wait --timeout 1s --close-timeout 10m)
