@@ -164,6 +164,17 @@ is_undone() {
     done
 }
 
+@test "a user undoes a colleague's save of vim by the revision that the log names" {
+    local named
+    chgrp -R 2000 "$D" && chmod -R g+w "$D" && chmod g+s "$D"
+    within 60 setpriv --reuid 1235 --regid 1235 --groups 2000 vim -u NONE -i NONE -N -e \
+        --cmd 'set backupskip= updatecount=200' -c s/good/bad/ -c w -c q "$D/site" </dev/null >/dev/null
+    grep bad "$D/site"
+    named=$(GROUPS_OF_USER=2000 as_user log --saves --last 1 "$D" | sed -n 's/.*roll back to //p')
+    GROUPS_OF_USER=2000 as_user rollback "$D" "$named"
+    diff -r good "$D"
+}
+
 @test "two writes, saves or runs stay two changes, and a look with vim is none" {
     echo 1 >"$D/site" && echo 2 >"$D/site"
     edit

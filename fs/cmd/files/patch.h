@@ -15,7 +15,9 @@ struct patch {
 };
 
 bool patch_skips(const struct patch *p, const struct event *e);
-/* Whether it is such a swap file, and neither it nor its whole directory was touched. */
+/* Whether the name was touched, or a whole directory above it. */
+bool patch_has_touched(const struct patch *p, const char *path);
+/* Whether it is such a swap file, and was not touched. */
 bool patch_leaves_out(const struct patch *p, const char *path);
 void patch_touch(struct patch *p, const struct event *e);
 /* The same for all events between two revisions, in either order. 0 or an exit status. */
