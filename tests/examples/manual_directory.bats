@@ -58,9 +58,15 @@ all_serve() {
     three_members
     start_nginx 1
     start_nginx 2
+    at 1 sh -ec 'cd /etc/nginx; mkdir -m 750 private; touch private/key shared.key own.key /etc/outside
+        chmod 640 shared.key; chmod 600 own.key; chmod 644 private/key /etc/outside; ln -s /etc/outside link'
+    at 2 cp -a "$QFS_ROOT"/of1/etc/nginx/{private,shared.key,own.key,link} /etc/nginx
+    at 2 touch /etc/outside
     types directory.md#copy-it-in directory.md#link-to-it directory.md#link-to-it@host2 \
         directory.md#share-it-in-a-group directory.md#reload-on-each-change-and-wait-at-boot \
         directory.md#reload-on-each-change-and-wait-at-boot@host2
+    same "what is not shared" "$(at 1 stat -L -c %a:%g /etc/nginx/{private,private/key,shared.key,own.key,link} | xargs)" \
+        '750:0 644:0 640:0 600:0 644:0'
     edits 1 1001 "$(site first)"
     all_serve first
     edits 2 1002 "$(site second)"
