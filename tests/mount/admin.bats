@@ -43,8 +43,16 @@ stop_background() { unmount "$MNT" && wait_until 10 flock -n "$DIR/lock" true; }
     cp "$QUORUMFS" program
     quorumfs init "$DIR" --closed yes --advertise 127.0.0.1:1
     fails_with 'cannot be read: Permission denied' as_nobody check "$DIR"
+    allow_log 'advertise opens no port'
     daemon_start
     fails_with 'only root' as_nobody invite "$MNT"
+}
+
+@test "the log says that advertise alone opens no port" {
+    allow_log 'advertise opens no port'
+    quorumfs init "$DIR" --closed yes --advertise 127.0.0.1:1
+    daemon_start
+    grep 'advertise opens no port: also set listen' "$MNT.log"
 }
 
 @test "invite asks for an address before it advises to close the cluster" {
