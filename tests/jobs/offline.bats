@@ -141,7 +141,8 @@ only_reads_are_served() {
     local n
     use 4s --offline-reads wait --timeout 1s --close-timeout 10m
     lose_majority
-    for n in 1 r; do within 30 df "$QFS_ROOT/m$n"; done
+    # The df of uutils looks at all mounts, also at that of the paused member, which stands for another machine.
+    for n in 1 r; do within 30 unshare -m sh -c 'umount -cl "$0" && df "$1"' "$M2" "$QFS_ROOT/m$n"; done
     python3 -c 'import os, sys
 root = os.open(sys.argv[1], os.O_RDONLY)
 print("open", flush=True)

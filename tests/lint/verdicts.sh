@@ -33,7 +33,8 @@ add_tests(slow slow/a)
 # One test for each pattern of RISKS in hunt.py.
 add_tests(long power/cuts crash/a cluster/killed cluster/upgrade cluster/rolling sim/three-long
     model/a-long tokens/worlds fault/space cluster/linear-timed cluster/lockstorm fault/gray
-    services/patch_day-timed jobs/events)
+    services/patch_day-timed jobs/events cluster/nat-timed cluster/behind-timed cluster/links-timed
+    cluster/linear-one-2eae02ab)
 END
 export GIT_CONFIG_GLOBAL=/dev/null
 git init -q
