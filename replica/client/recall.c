@@ -22,8 +22,9 @@ static bool lacks_condition(const struct replica_request *req)
            how->amendment(req).condition;
 }
 
-/* A reset begins all transfers anew. So a connection that still delivers is reset only for a large
- * command, and not beside another large one, whose caller's time would run out. */
+/* A reset begins all transfers anew, and a congested link can look stuck. So nothing is recalled
+ * beside a large command that is still needed, whose caller's time would run out. A connection that
+ * still delivers is reset only for a large command. */
 void recall_tick(struct replica *r, bool is_slow)
 {
     struct submit *s = &r->submit;
@@ -37,13 +38,13 @@ void recall_tick(struct replica *r, bool is_slow)
         is_due = is_due || is_recalled;
         if (req->priv.command.bytes.len < SUBMIT_LARGE_BYTES)
             continue;
-        if (is_recalled && has_lost_caller(req))
-            recalls_large = true;
-        else
+        if (!is_recalled)
             needs_large = true;
+        else if (has_lost_caller(req))
+            recalls_large = true;
     }
     pthread_mutex_unlock(&s->lock);
-    recall.even_if_moving = is_slow && recalls_large && !needs_large;
-    if (is_due)
+    recall.even_if_moving = is_slow && recalls_large;
+    if (is_due && !needs_large)
         (void)member_send(r, s->receiver, MESSAGE(RECALL, recall, &recall), NULL, 0);
 }
