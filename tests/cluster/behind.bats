@@ -8,8 +8,6 @@ load ../lib/commands
 load ../lib/netns
 load ../lib/readers
 
-in_network() { nsenter --net="/run/netns/$(netns_name "$1")" "${@:2}"; }
-
 setup_file() {
     local id line timeout=2s
     export QUORUMFS_FEEDS=1
@@ -24,7 +22,7 @@ setup_file() {
         QUORUMFS_READS=local QUORUMFS_TIMEOUT=$timeout readers_start "r$id" || return 1
     done
     # Otherwise r3 would move to the member as soon as its parent is slow.
-    in_network 3 ip route add prohibit 10.77.0.1
+    in_netns 3 ip route add prohibit 10.77.0.1
 }
 teardown_file() { netns_readers_end; }
 setup() {
@@ -36,7 +34,7 @@ setup() {
 teardown() {
     [ -z "${job:-}" ] || { kill "$job" && wait "$job"; } || true
     throttle 2
-    in_network 2 nft flush ruleset
+    in_netns 2 nft flush ruleset
     [ -n "${BATS_TEST_COMPLETED:-}" ] || readers_report
     leave_cluster_test
 }
@@ -52,7 +50,7 @@ write_bytes() { dd if=/dev/urandom of="$M1/$T/$1" bs="$2" count=1 iflag=fullbloc
 
 # filter N RULE: for the packets that come to that machine.
 filter() {
-    in_network "$1" nft "add table ip t; add chain ip t c { type filter hook input priority 0; }; add rule ip t c $2"
+    in_netns "$1" nft "add table ip t; add chain ip t c { type filter hook input priority 0; }; add rule ip t c $2"
 }
 
 @test "a reader that one large change takes too long to reach is not healthy, nor is its child" {
@@ -129,7 +127,7 @@ rollout_later() {
     done
     mkdir "$S/next" && cp "$M1/$T"/* "$S/next" && echo second >"$S/next/conf"
     fails_with 'was not taken in time' quorumfs publish "$S/next" "$M1/$T" --wait --timeout 3s
-    in_network 4 nft flush ruleset
+    in_netns 4 nft flush ruleset
     QFS_NAP=0.5 wait_until 60 quorumfs rollout "$M1/$T"
     cmp "$M1/$T/large" "$S/live/large"
 }
