@@ -5,7 +5,7 @@ list(APPEND QFS_MOUNT_TESTS undisturbed copies unpack links replay_gap)
 list(APPEND QFS_MOUNT_TESTS directory below saved chain full restore admin)
 list(APPEND QFS_MOUNT_TESTS publish follow log run backup usage)
 list(APPEND QFS_MOUNT_TESTS kernel scripts linger resume holders rights losses bystander abandon overtaken)
-list(APPEND QFS_MOUNT_TESTS splice security scanner early emptied)
+list(APPEND QFS_MOUNT_TESTS splice security scanner early emptied callers)
 list(APPEND QFS_MOUNT_TESTS events_ext4 events_lookers)
 
 if(NOT QFS_FAILPOINTS) # then the daemon has no socket for `inject`

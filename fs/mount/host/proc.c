@@ -15,16 +15,95 @@
 #include "fs/mount/host/proc_text.h"
 #include "store/base/text.h"
 
-pid_t proc_session(pid_t tid)
+/* The thread whose request is being served. It is compared with each open file of an inode, and
+ * there may be thousands of these. */
+static _Thread_local struct caller {
+    pid_t tid; /* 0: no request is being served */
+    bool has_session, has_tgid;
+    pid_t session;
+    pid_t tgid; /* 0: it cannot be told */
+} caller;
+
+void proc_begin_request(pid_t tid)
 {
-    pid_t session = tid > 0 ? getsid(tid) : PROC_NO_SESSION;
+    caller = (struct caller){.tid = tid};
+}
+
+void proc_end_request(void)
+{
+    caller = (struct caller){0};
+}
+
+static pid_t ask_session(pid_t tid)
+{
+    const pid_t session = getsid(tid);
 
     return session < 0 ? PROC_NO_SESSION : session;
 }
 
+pid_t proc_session(pid_t tid)
+{
+    if (tid <= 0)
+        return PROC_NO_SESSION;
+    if (tid != caller.tid)
+        return ask_session(tid);
+    if (!caller.has_session)
+        caller.session = ask_session(tid);
+    caller.has_session = true;
+    return caller.session;
+}
+
+static bool ask_is_in(pid_t tid, pid_t tgid)
+{
+    return !tgkill(tgid, tid, 0) || errno != ESRCH;
+}
+
+/* Returns the process of a thread, or 0 if the thread has gone or /proc hides it. The process that
+ * was found last for a thread is tried first, since that needs no look into /proc. */
+static pid_t ask_tgid(pid_t tid)
+{
+    static _Atomic pid_t guesses[256];
+    _Atomic pid_t *place = &guesses[(unsigned)tid % 256];
+    const pid_t guess = atomic_load(place);
+    char text[PROC_STATUS_MAX];
+    uint64_t tgid;
+
+    if (ask_is_in(tid, tid)) /* most callers are their process's first thread */
+        return tid;
+    if (guess && guess != tid && ask_is_in(tid, guess))
+        return guess;
+    if (proc_read_text(tid, "status", text, sizeof text) <= 0 || !proc_find_field(text, "\nTgid:", 10, &tgid))
+        return 0;
+    atomic_store(place, (pid_t)tgid);
+    return (pid_t)tgid;
+}
+
+static pid_t caller_tgid(void)
+{
+    if (!caller.has_tgid)
+        caller.tgid = ask_tgid(caller.tid);
+    caller.has_tgid = true;
+    return caller.tgid;
+}
+
+pid_t proc_tgid(pid_t tid)
+{
+    pid_t tgid = 0;
+
+    if (tid > 0)
+        tgid = tid == caller.tid ? caller_tgid() : ask_tgid(tid);
+    return tgid ? tgid : tid;
+}
+
 bool proc_is_in(pid_t tid, pid_t tgid)
 {
-    return tid > 0 && tgid > 0 && (tid == tgid || !tgkill(tgid, tid, 0) || errno != ESRCH);
+    if (tid <= 0 || tgid <= 0)
+        return false;
+    if (tid == tgid)
+        return true;
+    if (tid == caller.tid && caller_tgid())
+        return caller.tgid == tgid;
+    return ask_is_in(tid, tgid);
 }
 
 bool proc_is_of_init(pid_t tid)
@@ -38,25 +117,6 @@ bool proc_is_of_init(pid_t tid)
 bool proc_exists(pid_t tgid)
 {
     return tgid > 0 && (!kill(tgid, 0) || errno != ESRCH);
-}
-
-/* The process that was found last for a thread is tried first, since that needs no look into /proc. */
-pid_t proc_tgid(pid_t tid)
-{
-    static _Atomic pid_t guesses[256];
-    _Atomic pid_t *place = &guesses[(unsigned)tid % 256];
-    const pid_t guess = atomic_load(place);
-    char text[PROC_STATUS_MAX];
-    uint64_t tgid;
-
-    if (tid <= 0 || !tgkill(tid, tid, 0) || errno != ESRCH) /* most callers are their process's first thread */
-        return tid;
-    if (guess != tid && proc_is_in(tid, guess))
-        return guess;
-    if (proc_read_text(tid, "status", text, sizeof text) <= 0 || !proc_find_field(text, "\nTgid:", 10, &tgid))
-        return tid;
-    atomic_store(place, (pid_t)tgid);
-    return (pid_t)tgid;
 }
 
 mode_t proc_umask(pid_t tid)
