@@ -419,6 +419,8 @@ int store_begin(struct store *s)
 {
     int err = s->broken ? store_reload(s) : 0;
 
+    if (s->is_rested)
+        wal_read_ahead(s);
     s->before = s->st;
     return err ? err : conn_do(&s->conn, STMT_BEGIN_WRITE);
 }
