@@ -2,7 +2,7 @@
  *
  *   look_start   the loop puts it into a queue for the threads
  *   look_main    a thread takes it, reads /proc, and posts it back
- *   look_settle  the loop keeps it while requests wait, so that the commits of many closes share an entry of the log
+ *   look_settle  the loop keeps it while more closes may come, so that the commits of many closes share an entry of the log
  *   look_tell    the loop tells who asked, and frees it
  *
  * A process in execve cannot be read before it has our answer (kernels since the summer of 2026).
@@ -13,13 +13,16 @@
 #include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <time.h>
 #include <utlist.h>
 
 #include "fs/mount/host/proc.h"
+#include "fs/mount/wait/close_batch.h"
 #include "fs/mount/wait/pending.h"
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
+#include "store/base/units.h"
 
 enum {
     LOOKERS_MAX = 16,
@@ -43,8 +46,7 @@ struct lookers {
     /* FUSE loop only. */
     struct look_job *live; /* all that are not freed */
     struct look_job *seen, **last_seen; /* those that have ended */
-    uint64_t n_seen;
-    int64_t seen_ns; /* when the first of them ended */
+    struct close_batch batch;           /* counts these */
     int64_t ticked_ns;
     pthread_t threads[LOOKERS_MAX];
     int n;
@@ -71,34 +73,39 @@ static void look_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uin
     struct look_job *j = data;
 
     (void)req, (void)err, (void)rev, (void)ino;
-    if (ls->n_seen++ == 0) {
-        ls->seen_ns = clock_boottime_ns();
+    if (!ls->seen)
         ls->last_seen = &ls->seen;
-    }
+    close_batch_add(&ls->batch, clock_boottime_ns());
     j->next = NULL;
     *ls->last_seen = j;
     ls->last_seen = &j->next;
 }
 
 /* More closes can come only if more files have edits. */
-static bool gathers(const struct fs *fs)
+static bool gathers(const struct fs *fs, int64_t now)
 {
-    const struct lookers *ls = fs->lookers;
+    const struct close_batch *b = &fs->lookers->batch;
 
-    return ls->n_seen < atomic_load(&fs->n_dirty) && clock_boottime_ns() - ls->seen_ns < GATHER_MS * INT64_C(1000000);
+    return b->n_ready < atomic_load(&fs->n_dirty) && now - b->begun_ns < GATHER_MS * MS;
 }
 
 void look_tell(struct fs *fs, bool is_busy)
 {
     struct lookers *ls = fs->lookers;
-    struct look_job *j;
+    struct look_job *seen;
+    int64_t now;
 
-    if (!ls || !ls->seen || (is_busy && gathers(fs)))
+    if (!ls || !ls->seen)
         return;
+    now = clock_boottime_ns();
+    if ((is_busy && gathers(fs, now)) || close_batch_wait_ns(&ls->batch, now))
+        return;
+    close_batch_end(&ls->batch, now);
+    seen = ls->seen;
+    ls->seen = NULL; /* a callback may settle further looks, which begin the next batch */
     replica_hold();
-    while ((j = ls->seen)) {
-        ls->seen = j->next;
-        ls->n_seen--;
+    for (struct look_job *j = seen, *next; j; j = next) {
+        next = j->next;
         if (j->cb)
             j->cb(fs, j->seen, j->data);
         job_free(j);
@@ -204,6 +211,7 @@ int look_start(struct fs *fs, const struct look_for *what, look_cb cb, void *dat
         return QE_NOMEM;
     }
     *j = (struct look_job){.fs = fs, .what = *what, .cb = cb, .data = data, .since_ns = clock_boottime_ns()};
+    close_batch_note(&ls->batch, what->tid, !ls->live && !pending_has_close(fs), j->since_ns);
     DL_PREPEND2(ls->live, j, prev_live, next_live);
     pthread_mutex_lock(&ls->lock);
     *ls->last = j;
@@ -230,14 +238,14 @@ int look_tick(struct fs *fs)
 
     if (!ls || !ls->live)
         return -1;
-    if (ls->seen)
-        return 0;
     now = clock_boottime_ns();
-    if (now - ls->ticked_ns < TICK_MS * INT64_C(1000000))
+    if (ls->seen)
+        return (int)howmany(close_batch_wait_ns(&ls->batch, now), MS);
+    if (now - ls->ticked_ns < TICK_MS * MS)
         return TICK_MS;
     ls->ticked_ns = now;
     pthread_mutex_lock(&ls->lock);
-    stuck = ls->first && now - ls->first->since_ns >= TICK_MS * INT64_C(1000000);
+    stuck = ls->first && now - ls->first->since_ns >= TICK_MS * MS;
     pthread_mutex_unlock(&ls->lock);
     if (stuck)
         looker_add(ls);

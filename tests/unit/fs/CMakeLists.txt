@@ -8,6 +8,7 @@ endfunction()
 
 qfs_fs_unit(api_loop)
 target_link_options(unit_fs_api_loop PRIVATE LINKER:--wrap=eventfd_write)
+qfs_fs_unit(close_batch)
 qfs_fs_unit(edits)
 qfs_fs_unit(etcd_who)
 target_link_libraries(unit_fs_etcd_who PRIVATE store_kit)
