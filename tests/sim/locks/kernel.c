@@ -60,6 +60,15 @@ int eventfd_write(int fd, eventfd_t value)
 
 /* ---- Processes: each has one id for all its threads ---- */
 
+void proc_begin_request(pid_t tid)
+{
+    (void)tid;
+}
+
+void proc_end_request(void)
+{
+}
+
 bool proc_is_dying(pid_t tid)
 {
     return program_of(tid)->is_dying;
