@@ -1,6 +1,7 @@
 #!/bin/bash
 # version.sh ROOT: a new level comes with a new version, so that a version tells which levels a
 # member knows. Each entry of the package's changelog names the highest level of its version.
+# The documents name the files of this version.
 set -euo pipefail
 cd "$1"
 version=$(sed -n 's/^project(quorumfs VERSION \([0-9.]*\) .*/\1/p' CMakeLists.txt)
@@ -17,5 +18,12 @@ fi
 if [ "$logged_level" != "$level" ]; then
     echo "version $version knows levels up to $logged_level, and the store has level $level."
     echo "Raise the version in CMakeLists.txt, and add its entry to fs/package/changelog."
+    exit 1
+fi
+
+# A pattern would also match the file of an earlier release, and the shell sorts 0.9.0 behind 0.10.0.
+if grep -noE 'quorumfs[-_](\*|[0-9]+\.)[^`]*\.(deb|rpm|tar\.gz)' README.md fs/manual/*.md .github/CONTRIBUTING.md |
+    grep -v "quorumfs[-_]${version}[-_]"; then
+    echo "These names of files need the version $version."
     exit 1
 fi
