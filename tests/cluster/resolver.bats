@@ -89,6 +89,21 @@ teardown() {
     same value "$(RES_OPTIONS='timeout:30 attempts:5' at 1 timeout 25 "$QUORUMFS" get f --token-file "$QFS_ROOT/via.token")" first
 }
 
+# The name takes 4 s. Each of the two members takes 1 s at first, and 3 s when it is tried again.
+# bats test_tags=timed
+@test "a slow name of a load balancer does not wait for members that are out of reach" {
+    local began
+    q token create far --read f --via balancer.test:7409 -o "$QFS_ROOT/far.token" --mount "$QFS_ROOT/m1"
+    at 1 nft 'table ip balancer { chain output { type nat hook output priority -100; tcp dport 7409 dnat to 10.77.0.1:7401; }; }'
+    filter 1 'meta l4proto tcp ct original proto-dst { 7401, 7402 } drop'
+    silence_first_server
+    began=$SECONDS
+    run q get f --token-file "$QFS_ROOT/far.token"
+    unfilter 1
+    same value "$output" first
+    ((SECONDS - began < 9))
+}
+
 @test "a slow resolver only delays a join, the check of a joined reader, and a token" {
     silence_first_server
     QUORUMFS_TEST_SILENCE_MS=3500 q init "$QFS_ROOT/dnew" --join "$(q invite "$QFS_ROOT/m1" --reader)" --listen 10.77.0.1:7404

@@ -75,6 +75,12 @@ use_cubic() {
     done
 }
 
+# filter N RULE: a rule of nftables for the packets that come to that machine, until `unfilter N`.
+filter() {
+    in_netns "$1" nft "table ip rules { chain input { type filter hook input priority 0; $2; }; }"
+}
+unfilter() { in_netns "$1" nft 'add table ip rules; delete table ip rules'; }
+
 # tunnel N...: packets to and from these machines vanish if they have more than 1280 bytes, and nobody is told.
 # Without N, the tunnels end. A sender must not pass on many segments as one packet, which no wire would carry.
 tunnel() {
