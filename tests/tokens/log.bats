@@ -128,6 +128,7 @@ subprocess.run(["sed", "-i", "1d", sys.argv[2]], check=True)
 os.rename(f.name, sys.argv[1])' "$D/a" "$M2/$T/conf/b"
     same entries "$(saves --since "$began" --json | json 'j["writer"]["member"], *(e["path"] for e in j["events"])')" \
         "1 $T/conf/a"$'\n'"2 $T/conf/b"
+    saves -n 1 | grep -x "  to undo it and what others changed meanwhile, roll back to $began"
     same 'revision before the outer one' "$(saves -n 1 --json | json 'j["undo_revision"]')" "$began"
     same 'its files' "$(saves -n 1 -p | grep '^+++')" "+++ b/$T/conf/a"
 }

@@ -12,6 +12,7 @@ struct listed_save {
     int64_t undo_rev;    /* a rollback to this one undoes it; 0: none is known */
     const char *file;    /* that it has given a content, borrowed from `steps`; NULL: none */
     bool is_unchanged;   /* it has changed nothing, or only times */
+    bool is_mixed;       /* others have changed the path between its steps */
     struct events steps; /* oldest first */
     struct events net;   /* what they have changed together; empty: the steps say that best */
 };
