@@ -34,7 +34,7 @@ setup() {
 teardown() {
     [ -z "${job:-}" ] || { kill "$job" && wait "$job"; } || true
     throttle 2
-    in_netns 2 nft flush ruleset
+    unfilter 2
     [ -n "${BATS_TEST_COMPLETED:-}" ] || readers_report
     leave_cluster_test
 }
@@ -47,11 +47,6 @@ is_behind() {
         [ "$(healthy_metric "$1")" = 0 ] && says "$1" 'reads may show an old state'
 }
 write_bytes() { dd if=/dev/urandom of="$M1/$T/$1" bs="$2" count=1 iflag=fullblock conv=fsync status=none; }
-
-# filter N RULE: for the packets that come to that machine.
-filter() {
-    in_netns "$1" nft "add table ip t; add chain ip t c { type filter hook input priority 0; }; add rule ip t c $2"
-}
 
 @test "a reader that one large change takes too long to reach is not healthy, nor is its child" {
     throttle 2 256kbit
@@ -126,8 +121,11 @@ rollout_later() {
         nap 0.5
     done
     mkdir "$S/next" && cp "$M1/$T"/* "$S/next" && echo second >"$S/next/conf"
+    # Between two connections it is like any silent follower, for which nobody waits.
+    wait_until 60 fails_with 'web: no answer' quorumfs rollout "$M1/$T"
+    wait_until 60 fails_with 'breaks whenever it fetches' quorumfs rollout "$M1/$T"
     fails_with 'was not taken in time' quorumfs publish "$S/next" "$M1/$T" --wait --timeout 3s
-    in_netns 4 nft flush ruleset
+    unfilter 4
     QFS_NAP=0.5 wait_until 60 quorumfs rollout "$M1/$T"
     cmp "$M1/$T/large" "$S/live/large"
 }

@@ -33,6 +33,7 @@ teardown() {
     local id
     [ ${#holders[@]} = 0 ] || kill "${holders[@]}" 2>/dev/null || true
     tunnel
+    unfilter 3
     for id in 1 2 3 4; do throttle "$id" && move_back "$id"; done
     [ -n "${BATS_TEST_COMPLETED:-}" ] || readers_report
     for id in 2 3 r4; do wait_until 120 caught_up "$id"; done
@@ -71,7 +72,7 @@ copy_to() { within 60 dd if="$1" of="$QFS_ROOT/m$2/$T/$3" bs=16M conv=fsync stat
 syns_of() { in_netns "$1" awk '$1 == "Tcp:" && $6 ~ /^[0-9]/ {print $6}' /proc/self/net/snmp; }
 has_sent_syns() { (($(syns_of "$1") >= $2)); }
 is_disconnected() { [ -z "$(in_netns "$1" ss -Htn state established dport 7400)" ]; }
-drop_all_to() { in_netns "$1" nft 'table ip tunnel { chain input { type filter hook input priority 0; iif eth0 drop; }; }'; }
+drop_all_to() { filter "$1" 'iif eth0 drop'; }
 
 # One attempt takes three seconds, so without new SYNs it would take a minute.
 @test "a member that has lost its connections dials several times a second" {
@@ -90,7 +91,7 @@ drop_all_to() { in_netns "$1" nft 'table ip tunnel { chain input { type filter h
         nap 1.1
         drop_all_to 3
         nap "${tenths:0:1}.${tenths:1}"
-        tunnel
+        unfilter 3
         healed_us=${EPOCHREALTIME/./}
         until caught_up 3 2>/dev/null; do nap 0.02; done
         echo "# read after $(((${EPOCHREALTIME/./} - healed_us) / 1000)) ms" >&3
@@ -107,7 +108,7 @@ drop_all_to() { in_netns "$1" nft 'table ip tunnel { chain input { type filter h
     drop_all_to 3
     wait_until 30 is_disconnected 3
     move_away 3 700 0
-    tunnel
+    unfilter 3
     healed=$SECONDS
     wait_until 30 caught_up 3
     ((SECONDS - healed <= 8))

@@ -118,13 +118,13 @@ kill_in_short_cut() { # kill_in_short_cut MACHINE COMMAND-THAT-ENDS-THE-CUT...
 
 is_fed_by_follower() { [[ $(said_by r4 parent) == [23] ]]; }
 
-drop_from() { in_netns 1 nft "table ip cut { chain input { type filter hook input priority 0; ip saddr 10.77.0.$1 drop; }; }"; }
+drop_from() { filter 1 "ip saddr 10.77.0.$1 drop"; }
 
 @test "on a reader whose member is cut off from the leader" {
     wait_until 60 is_fed_by_follower
     prepare r4
     drop_from "$(said_by r4 parent)"
-    kill_in_short_cut r4 in_netns 1 nft flush ruleset
+    kill_in_short_cut r4 unfilter 1
 }
 
 @test "a large close by itself, whose delay could be that of a slow link" {
@@ -133,7 +133,7 @@ drop_from() { in_netns 1 nft "table ip cut { chain input { type filter hook inpu
     for machine in r4 "$(said_by r4 parent)"; do
         prepare "$machine"
         drop_from "$(said_by r4 parent)"
-        kill_in_short_cut "$machine" in_netns 1 nft flush ruleset
+        kill_in_short_cut "$machine" unfilter 1
         wait_until 60 is_fed_by_follower
     done
 }
