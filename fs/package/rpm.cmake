@@ -13,7 +13,8 @@ set(CPACK_RPM_SPEC_MORE_DEFINE "%define _build_id_links none")
 # Other packages own these, with other modes.
 set(CPACK_RPM_EXCLUDE_FROM_AUTO_FILELIST_ADDITION /usr/sbin /usr/lib/systemd /usr/lib/systemd/system
     /usr/share/bash-completion /usr/share/bash-completion/completions
-    /usr/share/fish /usr/share/fish/vendor_completions.d /usr/share/zsh /usr/share/zsh/site-functions
+    /usr/share/fish /usr/share/fish/vendor_completions.d
+    /usr/share/zsh /usr/share/zsh/site-functions /usr/share/zsh/vendor-completions
     /usr/share/man /usr/share/man/man5 /usr/share/man/man7 /usr/share/man/man8)
 
 # Where dpkg names the action, rpm says how many versions will be installed afterwards.
