@@ -21,6 +21,7 @@ struct copy {
     struct update txn;
     int64_t max_delete;        /* -1: no limit */
     size_t leased;             /* files that were left for their lease */
+    size_t n_kept_modes;       /* names of other users whose modes a rollback has not put back */
     const struct copy *undoes; /* of --undo, the command that is taken back; else NULL */
     struct rollout *rollout;   /* of --wait; else NULL */
     struct patience *patience; /* the same */

@@ -93,35 +93,46 @@ static const char *remedy(const struct exposure *e)
                           : "remove it first, or give the source that group and mode";
 }
 
-/* The tree is asked only about names that the source keeps from somebody. */
+static void warn_of_kept_mode(const char *path, const struct stat *is, const struct stat *wanted)
+{
+    client_warn("\"%s\" belongs to another user, so it keeps the mode %04o and the group %u, and "
+                "does not get %04o",
+                path, is->st_mode & 07777, is->st_gid, wanted->st_mode & 07777);
+}
+
+/* A publish asks the tree only about names that the source keeps from somebody. A rollback also has
+ * to undo a chmod, so it asks about all that differ. */
 static int check_name(struct walk *w, const struct change *x)
 {
     const struct exposure *e = w->e;
+    const bool restores_mode = e->is_rollback && x->kind == CHANGE_CHANGED && !x->same;
     const mode_t open = x->type == S_IFDIR ? S_IXGRP | S_IXOTH : S_IRGRP | S_IROTH;
     struct stat wanted, is;
     struct side_entry source, entry;
     mode_t shown;
-    bool is_private;
+    bool is_open, is_private, keeps_mode;
     int error = side_stat(e->k->new, x->path, &source, &wanted);
 
-    if (error || (wanted.st_mode & open) == open)
-        return error ? compare_unreadable(e->k, e->k->new, x->path, error) : 0;
+    if (error)
+        return compare_unreadable(e->k, e->k->new, x->path, error);
+    is_open = (wanted.st_mode & open) == open;
+    if (is_open && !restores_mode)
+        return 0;
     error = side_stat(e->staged, x->path, &entry, &is);
-    shown = error ? 0 : widening(e, x->path, &is, &wanted);
-    if (!shown)
-        return error ? compare_unreadable(e->k, e->staged, x->path, error) : 0;
-    is_private = !has_default_rights(w, &source, &wanted, is.st_gid);
+    if (error)
+        return compare_unreadable(e->k, e->staged, x->path, error);
+    shown = is_open ? 0 : widening(e, x->path, &is, &wanted);
+    keeps_mode = restores_mode && is.st_uid != geteuid() && (is.st_mode ^ wanted.st_mode) & 07777;
+    *e->n_kept_modes += keeps_mode;
+    is_private = shown && !has_default_rights(w, &source, &wanted, is.st_gid);
     if (is_private && x->type == S_IFREG && !has_same_content(e, x->path))
         return client_fail(
             e->k->c,
             "nothing was changed: \"%s\" would have the owner %u, the group %u and "
             "the mode %04o, and so show content that had the mode %04o to more users; %s",
             x->path, is.st_uid, is.st_gid, is.st_mode & 07777, wanted.st_mode & 07777, remedy(e));
-    if (is.st_uid != geteuid())
-        client_warn(
-            "\"%s\" belongs to another user, so it keeps the mode %04o and the group %u, and "
-            "does not get %04o",
-            x->path, is.st_mode & 07777, is.st_gid, wanted.st_mode & 07777);
+    if (keeps_mode || (shown && is.st_uid != geteuid()))
+        warn_of_kept_mode(x->path, &is, &wanted);
     /* A SRC from `mktemp -d` has the mode 0700 without being a secret. */
     if (is_private && x->type == S_IFDIR && (e->is_rollback || strcmp(x->path, e->top) != 0)) {
         w->dir = w->dir ? w->dir : x->path;
@@ -152,6 +163,7 @@ int exposure_check(const struct exposure *e)
     struct walk w = {.e = e, .umask = umask(0077)};
     int status = 0;
 
+    *e->n_kept_modes = 0;
     umask(w.umask); /* it can be read only by setting it */
     for (size_t i = 0; !status && i < e->k->changes.n; i++) {
         const struct change *x = &e->k->changes.list[i];

@@ -11,6 +11,7 @@ struct exposure {
     const char *top;      /* the path that was compared */
     bool is_rollback;
     struct side *staged, *before; /* the tree with the changes, and without them */
+    size_t *n_kept_modes; /* gets the number of names whose mode a rollback cannot put back */
 };
 
 /* Fails if a file has got a content that it, or a directory above it, would show to more users. It

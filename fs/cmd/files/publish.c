@@ -148,12 +148,19 @@ static int copy_and_report(struct copy *p, int64_t timeout_ns)
 {
     int status;
 
-    if (p->c->option[CLIENT_WAIT])
-        return copy_and_wait(p, timeout_ns);
-    status = copy_run(p);
-    if (!status)
-        copy_report(p);
-    return status;
+    if (p->c->option[CLIENT_WAIT]) {
+        status = copy_and_wait(p, timeout_ns);
+    } else {
+        status = copy_run(p);
+        if (!status)
+            copy_report(p);
+    }
+    if (status || p->n_kept_modes == 0)
+        return status;
+    return client_fail(p->c,
+                       "only the owner or root can put back the mode of %zu name%s: let them roll "
+                       "back to revision %" PRId64,
+                       p->n_kept_modes, p->n_kept_modes == 1 ? "" : "s", p->source_rev);
 }
 
 static int take_owner(struct copy *p)
