@@ -265,6 +265,24 @@ said_offline() { [ "$(grep -c 'has lost the majority' "$M1.log")" -gt "$1" ]; }
     for n in 1 r; do grep "$TIMED_OUT" "$S/out$n"; done
 }
 
+@test "stale: a program that steps down by closing its lock reads again" {
+    local kind
+    use 4s --offline-reads stale --timeout 2s
+    for kind in A B C; do actor_start $kind setsid; done
+    A open 3 "$M1/$T/whole" wc
+    A flock 3 x
+    B open 3 "$M1/$T/range" wc
+    B lock 3 w 0 10
+    C open 3 "$M1/.quorum/locks/$T" w
+    become_stale
+    for kind in A B C; do
+        $kind fails ETIMEDOUT open 4 "$M1/$T/a.conf" r
+        $kind close 3 || true # the cluster cannot confirm it
+        wait_until 60 $kind open 4 "$M1/$T/a.conf" r
+    done
+    regain_majority
+}
+
 @test "stale: reads work after a crash and a start without a majority, and do not go back" {
     local options=(--offline-reads stale --timeout 1s --reads-behind 0)
     use 1h "${options[@]}"

@@ -495,6 +495,16 @@ bool locks_any_held(const struct fs *fs)
     return false;
 }
 
+bool locks_is_given_back(const struct fs *fs, const struct store_lock *row)
+{
+    const struct lock_want want = {.class = row->class,
+                                   .ino = row->class == STORE_LOCK_NAMED ? 0 : row->ino,
+                                   .owner = row->owner};
+    const struct lock_owner *owner = lock__find_owner(fs->lock_client, &want);
+
+    return owner && owner->n_giving == owner->n_locks;
+}
+
 bool locks_is_lost(const struct lock *l)
 {
     return l->state == LOCK_LOST;

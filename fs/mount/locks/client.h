@@ -93,6 +93,9 @@ int locks_unrange(struct fs *fs, uint64_t ino, uint64_t owner, int64_t first, in
 bool locks_in_doubt(const struct fs *fs); /* nobody here knows whether they are still held */
 /* Whether any program on this mount may believe that it holds a lock. */
 bool locks_may_be_held(const struct fs *fs);
+/* Whether the owner of a row of this mount has given back all that it had there. The store keeps
+ * the row until the cluster knows that. */
+bool locks_is_given_back(const struct fs *fs, const struct store_lock *row);
 bool locks_is_held(const struct lock *l); /* false also while it is in doubt */
 bool locks_any_held(const struct fs *fs); /* true also while they are in doubt */
 bool locks_is_lost(const struct lock *l);

@@ -2,6 +2,7 @@
 
 #include "fs/mount/host/notebook.h"
 #include "fs/mount/host/proc.h"
+#include "fs/mount/locks/client.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
@@ -11,25 +12,29 @@ struct lock_search {
     struct fs *fs;
     pid_t session;
     int budget;
+    bool skips_given_back;
     bool is_found;
 };
 
 /* In `(flock 9; job) 9>FILE` the process that took the lock has ended, so its open file counts too.
  */
-static bool is_of_session(struct fs *fs, pid_t session, const struct store_lock *lock)
+static bool is_of_session(const struct lock_search *search, const struct store_lock *lock)
 {
+    struct fs *fs = search->fs;
     const struct inode *in = lock->class == STORE_LOCK_NAMED ? NULL : inode_find(fs, lock->ino);
 
     for (const struct handle *h = in ? handle_first(in) : NULL; h; h = handle_next(h))
-        if ((h->n_locks || h->lock_lost) && h->session == session)
+        if ((h->n_locks || h->lock_lost) && h->session == search->session)
             return true;
-    return proc_session(lock->pid) == session;
+    if (search->skips_given_back && locks_is_given_back(fs, lock))
+        return false;
+    return proc_session(lock->pid) == search->session;
 }
 
 static bool search_lock(void *data, const struct store_lock *lock)
 {
     struct lock_search *search = data;
-    const bool may_hold = lock->token && is_of_session(search->fs, search->session, lock);
+    const bool may_hold = lock->token && is_of_session(search, lock);
 
     search->budget--;
     search->is_found = may_hold || search->budget <= 0;
@@ -44,13 +49,27 @@ static uint64_t session_of_locks(const struct fs *fs)
     return !session && fs->notebook ? fs->notebook->session.id : session;
 }
 
+static bool search_locks(struct lock_search *search)
+{
+    struct fs *fs = search->fs;
+    const int err = store_locks_of(fs->reader, session_of_locks(fs), NULL, search_lock, search);
+
+    return err || search->is_found;
+}
+
 bool job_may_hold_lock_within(struct fs *fs, pid_t session, int *budget)
 {
     struct lock_search search = {.fs = fs, .session = session, .budget = *budget};
-    const int err = store_locks_of(fs->reader, session_of_locks(fs), NULL, search_lock, &search);
+    const bool may_hold = search_locks(&search);
 
     *budget = search.budget;
-    return err || search.is_found;
+    return may_hold;
+}
+
+bool job_may_read_under_lock(struct fs *fs, pid_t session)
+{
+    return search_locks(&(struct lock_search){
+        .fs = fs, .session = session, .budget = JOB_LOCKS_SEARCHED_MAX, .skips_given_back = true});
 }
 
 bool job_find_lock(const struct handle *writer, bool *may_hold)
