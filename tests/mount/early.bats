@@ -339,6 +339,18 @@ close_behind_remote_put() {
     same entries "$(said)" 3
 }
 
+# SQLite's reader looks for the journal, and its writer commits that only when it has the lock.
+@test "a process that holds a lock does not wait for a new file whose writer may need that lock" {
+    switch_on long
+    put "$T/db" x
+    B open 4 "$T/db" r
+    B lock 4 r 0 1
+    begin_new_file
+    is_quick B fails ENOENT stat "$F"
+    is_quick B open 5 "$T" rD
+    close_gives $'f CREATE\n'"$TOLD_AGAIN"
+}
+
 @test "a handler that asks for the size of each new file finds them all" {
     switch_on long
     within 60 python3 - "$T" <<'END'

@@ -8,6 +8,8 @@
 #include "fs/mount/file/holder.h"
 #include "fs/mount/fresh/gate.h"
 #include "fs/mount/host/proc.h"
+#include "fs/mount/locks/client.h"
+#include "fs/mount/locks/job_search.h"
 #include "fs/mount/tree/tree.h"
 #include "fs/mount/wait/until.h"
 #include "store/base/clock.h"
@@ -19,6 +21,7 @@
 /* After a wait, its file or directory holds up nobody for so many times as long. So a busy writer
  * costs readers at most one part in eleven of their time. */
 enum { PAUSE_FACTOR = 10 };
+enum { LOCKS_SEARCHED_MAX = 256 }; /* a caller whose lock is not among so many waits */
 
 enum request_kind { REQUEST_LOOKUP, REQUEST_GETATTR, REQUEST_OPEN, REQUEST_OPENDIR };
 
@@ -101,16 +104,31 @@ static void settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t
     free(r);
 }
 
-/* Without a leader no commit ends soon, and reads that need no majority must not be delayed. */
-static bool may_wait(struct fs *fs, const struct request *r)
+/* The writer may need the caller's lock before it commits. SQLite's readers look for the journal
+ * under their lock, and its writer syncs that journal only when they have left. */
+static bool may_hold_up_writer(fuse_req_t req, const struct inode *awaited)
 {
+    struct fs *fs = fs_of(req);
+    int budget = LOCKS_SEARCHED_MAX;
+
+    if (awaited->commit_ns || !locks_may_be_held(fs))
+        return false;
+    return job_may_hold_lock_within(fs, proc_session(fuse_req_ctx(req)->pid), &budget) &&
+           budget > 0;
+}
+
+/* Without a leader no commit ends soon, and reads that need no majority must not be delayed. */
+static bool may_wait(fuse_req_t req, const struct inode *awaited, const struct request *r)
+{
+    struct fs *fs = fs_of(req);
     const struct inode *paused = paused_by(fs, r);
 
     if (fs->stage != FS_SERVING)
         return false;
     if (paused && r->since_ns < paused->no_waits_until_ns)
         return false;
-    return end_ns(fs, r) > r->since_ns && replica_writable(fs->replica) == 0;
+    return end_ns(fs, r) > r->since_ns && replica_writable(fs->replica) == 0 &&
+           !may_hold_up_writer(req, awaited);
 }
 
 static void wait_for(fuse_req_t req, const struct inode *awaited, struct request *r)
@@ -119,7 +137,7 @@ static void wait_for(fuse_req_t req, const struct inode *awaited, struct request
 
     r->awaited = awaited->node;
     r->since_ns = clock_boottime_ns();
-    kept = may_wait(fs_of(req), r) ? malloc(sizeof *kept) : NULL;
+    kept = may_wait(req, awaited, r) ? malloc(sizeof *kept) : NULL;
     if (!kept) {
         pass_on(req, r);
         return;

@@ -3,7 +3,7 @@
  *
  * - A stat, and an open for reading, wait for a commit of the file that is on its way.
  * - A lookup, and the open of a directory, wait for a new file of another session: while its commit
- *   is on its way, and during its first 100 ms.
+ *   is on its way, and during its first 100 ms unless the caller holds a lock.
  *
  * The bounds count from the state of the file, and not from the request. So a program that polls
  * cannot prolong them, although its lookup may hold the lock of the directory.
