@@ -169,18 +169,34 @@ has_sent() { (($(sent_to_leader) > $1)); }
     same resets "$(grep -c 'made anew' "$M2.log")" "$resets"
 }
 
-@test "a process that shares the descriptor learns that a killed fsync was dropped" {
+# kill_in_fsync ACTOR: A has opened the file and has written, and B is its child.
+kill_in_fsync() {
     write_on 2 "$T" 0123456789
     actor_start A setsid
     A open 3 "$M2/$T" w
     A write 3 AB
     actor_fork A B
     unplug 2
-    actor_send B fsync 3
+    actor_send "$1" fsync 3
     becomes 'commands on their way' 1 commands_waiting 2
-    actor_signal B KILL
+    actor_signal "$1" KILL
     nap 0.8
+}
+
+@test "a process that shares the descriptor learns that a killed fsync was dropped" {
+    kill_in_fsync A
     plug 2
     wait_until 60 grep -q "commit of \"/\?$T\" .* failed" "$M2.log"
-    A fails ETIMEDOUT fsync 3
+    B fails ETIMEDOUT write 3 CD
+    B fails ETIMEDOUT fsync 3
+    file_is 1 "$T" 0123456789
+}
+
+@test "the opener's writes stay if its child is killed in an fsync" {
+    kill_in_fsync B
+    A write 3 CD
+    actor_send A close 3
+    plug 2
+    actor_end A
+    file_is 1 "$T" ABCD456789
 }
