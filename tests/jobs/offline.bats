@@ -268,14 +268,17 @@ said_offline() { [ "$(grep -c 'has lost the majority' "$M1.log")" -gt "$1" ]; }
 @test "stale: a program that steps down by closing its lock reads again" {
     local kind
     use 4s --offline-reads stale --timeout 2s
-    for kind in A B C; do actor_start $kind setsid; done
+    for kind in A B C D; do actor_start $kind setsid; done
     A open 3 "$M1/$T/whole" wc
     A flock 3 x
     B open 3 "$M1/$T/range" wc
     B lock 3 w 0 10
     C open 3 "$M1/.quorum/locks/$T" w
+    D open 3 "$M1/$T/converted" +c
+    D lock 3 w 0 10
     become_stale
-    for kind in A B C; do
+    if D lock 3 r 0 10; then fail "a lock was converted without a majority"; fi
+    for kind in A B C D; do
         $kind fails ETIMEDOUT open 4 "$M1/$T/a.conf" r
         $kind close 3 || true # the cluster cannot confirm it
         wait_until 60 $kind open 4 "$M1/$T/a.conf" r

@@ -23,9 +23,12 @@ static bool is_of_session(const struct lock_search *search, const struct store_l
     struct fs *fs = search->fs;
     const struct inode *in = lock->class == STORE_LOCK_NAMED ? NULL : inode_find(fs, lock->ino);
 
-    for (const struct handle *h = in ? handle_first(in) : NULL; h; h = handle_next(h))
+    for (const struct handle *h = in ? handle_first(in) : NULL; h; h = handle_next(h)) {
+        if (search->skips_given_back && h->released)
+            continue;
         if ((h->n_locks || h->lock_lost) && h->session == search->session)
             return true;
+    }
     if (search->skips_given_back && locks_is_given_back(fs, lock))
         return false;
     return proc_session(lock->pid) == search->session;
