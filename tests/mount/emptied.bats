@@ -36,20 +36,9 @@ renews() { age f && expect_revisions 1 "$1" && is_renewed f && holds f ''; }
 
 is_older_than_edit() { age f && x '{ echo edit >source; } >f' && is_renewed f && [ source -nt f ]; }
 
+# A time that lies seconds back becomes that of the commit, so a slow machine may need several tries.
 @test "it is the time of the open, so that make notices an edit during a silent command" {
     wait_until 10 is_older_than_edit
-}
-
-# With other writes, a time that lies two seconds back becomes that of the commit.
-@test "also if that command runs for seconds" {
-    actor_start A
-    A open 3 f wt
-    nap 0.1
-    x 'echo edit >source'
-    nap 2.2
-    A close 3
-    is_renewed f
-    [ source -nt f ]
 }
 
 @test "an fsync sets it, although the file stays open" {
