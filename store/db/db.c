@@ -6,6 +6,7 @@
 #include "store/state/level.h"
 
 #include <assert.h>
+#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -127,6 +128,15 @@ char *wal_path(const char *path)
     char *wal;
 
     return asprintf(&wal, "%s-wal", path) < 0 ? NULL : wal;
+}
+
+int wal_open(const char *path)
+{
+    char *wal = wal_path(path);
+    const int fd = wal ? open(wal, O_RDONLY | O_CLOEXEC) : -1;
+
+    free(wal);
+    return fd;
 }
 
 int64_t wal_bytes(const char *path)

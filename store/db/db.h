@@ -41,6 +41,8 @@ int conn_open(struct conn *c, const char *path, enum conn_kind kind, size_t cach
 int conn_create(struct conn *c, const char *path, int level); /* a writer of a new, empty database */
 int conn_prepare(struct conn *c, enum conn_kind kind); /* what the level has, but what is prepared already */
 char *wal_path(const char *path);     /* of the database at PATH; the caller frees it; NULL: no memory */
+/* A descriptor for hints to the kernel, or -1. SQLite has no locks on the WAL, so closing it drops none. */
+int wal_open(const char *path);
 int64_t wal_bytes(const char *path);  /* 0: there is none; -1: that is not known, for lack of memory */
 void conn_close(struct conn *c);
 

@@ -15,10 +15,7 @@
 #include "store/disk/compact.h"
 #include "store/internal.h"
 
-enum {
-    EARLY_FRAMES = 100,     /* for tests that write little */
-    READ_AHEAD_FRAMES = 16, /* a small put writes about five */
-};
+enum { EARLY_FRAMES = 100 }; /* for tests that write little */
 
 static bool cannot_wait(const struct store *s)
 {
@@ -79,36 +76,13 @@ static int compact(struct store *s, int64_t until_ns)
     return 0;
 }
 
-/* Returns a descriptor of the WAL for hints to the kernel, or -1. SQLite has no locks on the WAL, so
- * closing this descriptor drops none. */
-static int open_wal(const struct store *s)
-{
-    char *path = wal_path(s->path);
-    const int fd = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-
-    free(path);
-    return fd;
-}
-
-/* The WAL is overwritten in place, and its frames are not aligned to pages. If it has left the
- * kernel's cache, each page is read before it is written, one after the other. */
-void wal_read_ahead(const struct store *s)
-{
-    const int fd = open_wal(s);
-
-    if (fd < 0)
-        return;
-    (void)posix_fadvise(fd, (off_t)s->wal_frames * WAL_FRAME_SIZE, (off_t)READ_AHEAD_FRAMES * WAL_FRAME_SIZE, POSIX_FADV_WILLNEED);
-    close(fd);
-}
-
 /* Has the kernel begin to write the new frames, and does not wait for that. The fsync of the next
  * checkpoint then has little left to do. Only that fsync makes them durable, and it reports the errors. */
 static void write_out(struct store *s)
 {
     const int64_t page = sysconf(_SC_PAGESIZE), from = (int64_t)s->written_out * WAL_FRAME_SIZE / page * page;
     const int64_t to = (int64_t)s->wal_frames * WAL_FRAME_SIZE / page * page; /* the next commit writes to the page there */
-    const int fd = open_wal(s);
+    const int fd = wal_open(s->path);
 
     if (fd >= 0) {
         (void)sync_file_range(fd, from, to - from, SYNC_FILE_RANGE_WRITE);

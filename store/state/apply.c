@@ -6,10 +6,12 @@
  * leader's time, the sessions and the row meta are written; COMMIT; the glance is published; the
  * callbacks run. Anything that goes wrong with disk, memory or the entry itself rolls back to
  * before the first entry, and what is in memory is read again. */
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "store/base/failpoint.h"
 #include "store/state/allowance.h"
@@ -415,12 +417,25 @@ static int apply_entry(struct store *s, const struct store_entry *e)
 
 /* ---- Transactions -------------------------------------------------------------------------------------------------------- */
 
+/* The WAL is overwritten in place, and its frames are not aligned to pages. If it has left the
+ * kernel's cache, each page is read before it is written, one after the other. */
+static void read_wal_ahead(const struct store *s)
+{
+    enum { FRAMES = 16 }; /* a small put writes about five */
+    const int fd = wal_open(s->path);
+
+    if (fd < 0)
+        return;
+    (void)posix_fadvise(fd, (off_t)s->wal_frames * WAL_FRAME_SIZE, (off_t)FRAMES * WAL_FRAME_SIZE, POSIX_FADV_WILLNEED);
+    close(fd);
+}
+
 int store_begin(struct store *s)
 {
     int err = s->broken ? store_reload(s) : 0;
 
     if (s->is_rested)
-        wal_read_ahead(s);
+        read_wal_ahead(s);
     s->before = s->st;
     return err ? err : conn_do(&s->conn, STMT_BEGIN_WRITE);
 }

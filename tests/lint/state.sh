@@ -18,6 +18,7 @@ these threads may outlive their mount
 fs/mount/tree/splice.c: static atomic_int n_threads;
 a thread serves one mount
 fs/mount/host/kernel.c: static _Thread_local bool is_loop;
+fs/mount/host/proc.c: static _Thread_local struct caller {
 what the kernel tells of processes is the same for all mounts
 fs/mount/host/proc.c: static _Atomic pid_t guesses[256];
 fs/mount/host/proc_kept.c: static struct kept {
