@@ -46,6 +46,7 @@ static void reserved_cb(struct replica_request *req, int err, int64_t rev, uint6
     struct replica *r = req->data;
     struct ino *n = &r->ino;
     struct request_list waiting = {0};
+    const bool was_too_early = err && n->is_early;
     bool more;
 
     (void)rev;
@@ -60,12 +61,17 @@ static void reserved_cb(struct replica_request *req, int err, int64_t rev, uint6
         log_warn("replica", "cannot reserve inode numbers: %s; creating files may fail meanwhile", qfs_strerror(err));
     if (more)
         ask(r);
-    serve_note(r, err);
+    /* A token can ask while the member starts. Its refusal says nothing about that start. */
+    if (!was_too_early)
+        serve_note(r, err);
+    else if (submit_in_session(r)) /* the session has come meanwhile, and has found this under way */
+        ino_want(r);
     request_answer_all(&waiting, err);
 }
 
 static void ask(struct replica *r)
 {
+    r->ino.is_early = !r->id.is_reader && !submit_in_session(r);
     r->ino.req.data = r;
     r->ino.req.cb = reserved_cb;
     submit_internal(r, &r->ino.req, &reserve);

@@ -25,6 +25,7 @@ struct ino {
     bool asking;                     /* a reservation is under way */
     /* Belongs to the reservation under way. */
     struct replica_request req;
+    bool is_early;                   /* it was submitted before this member had its session */
 };
 
 void ino_init(struct replica *r);

@@ -138,6 +138,25 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     done
 }
 
+@test "an announcement that comes before the member has its session does not fail the start" {
+    local address
+    needs_failpoints
+    address=127.0.0.1:$(free_port)
+    create --announce "$T/up" --via "$address"
+    export QUORUMFS_VIA=$address
+    quorumfs backup "$M1" b.db && chmod a+r b.db
+    stranger init data --from b.db --listen "$address"
+    touch hold
+    QUORUMFS_FAILPOINTS=replica.session=hold:$S/hold start_stranger serve data --etcd "http://127.0.0.1:$(free_port)"
+    wait_until 60 grep -q 'member 1 leads' "$S/out"
+    start_stranger announce "$T/up/a" 1 -- sleep 600
+    wait_until 60 grep -q 'cannot reserve inode numbers' "$S/out"
+    rm hold
+    wait_until 60 grep -q 'replica: serving\|cannot begin to serve' "$S/out"
+    grep 'replica: serving' "$S/out"
+    stranger announce "$T/up/b" 1 -- true
+}
+
 @test "a rollback that undoes nothing speeds nothing up" {
     local good bad
     good=$(cat "$M1/.quorum/revision") && echo bad >"$M1/$T/nginx/conf" && bad=$((good + 1))
