@@ -45,7 +45,8 @@ in_one_transaction() {
     hand_over 1
     fill_disk 2 $((100 << 20))
     fill_disk 3 $((90 << 20))
-    wait_until 30 df_is_below 1 40
+    # Member 3 may report its room while its disk is being filled, and 60M fit if df shows 37M.
+    wait_until 30 df_is_below 1 30
     before=$(cat "$M1/.quorum/revision")
     fails_with 'No space left' in_one_transaction 60
     same revision "$(cat "$M3/.quorum/revision")" "$before"
