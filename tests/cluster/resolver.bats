@@ -104,6 +104,18 @@ teardown() {
     ((SECONDS - began < 9))
 }
 
+# The first two connections go to a port on which nobody listens.
+@test "a load balancer with a slow name is tried again if it leads to a member that has failed" {
+    q token create again --read f --via balancer.test:7410 -o "$QFS_ROOT/again.token" --mount "$QFS_ROOT/m1"
+    at 1 nft 'table ip failing { chain output { type nat hook output priority -100
+        tcp dport 7410 numgen inc mod 100 >= 2 dnat to 10.77.0.1:7401; }; }'
+    filter 1 'meta l4proto tcp ct original proto-dst { 7401, 7402 } drop'
+    silence_first_server
+    run q get f --token-file "$QFS_ROOT/again.token"
+    unfilter 1
+    same value "$output" first
+}
+
 @test "a slow resolver only delays a join, the check of a joined reader, and a token" {
     silence_first_server
     QUORUMFS_TEST_SILENCE_MS=3500 q init "$QFS_ROOT/dnew" --join "$(q invite "$QFS_ROOT/m1" --reader)" --listen 10.77.0.1:7404
