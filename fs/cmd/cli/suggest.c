@@ -1,5 +1,6 @@
 #include "fs/cmd/cli/suggest.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
@@ -49,6 +50,7 @@ static void offer_commands(const struct line *l, const char *group)
         const char *name = group ? commands_subcommand(one, group) : one->name;
         const size_t len = name ? strcspn(name, " ") : 0;
 
+        assert(one->name);
         if (name && (group || strncmp(name, last, len + 1) != 0))
             offer(l, name, len, name[len] ? NULL : one->summary);
     }

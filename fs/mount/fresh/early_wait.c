@@ -1,5 +1,6 @@
 #include "fs/mount/fresh/early_wait.h"
 
+#include <assert.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -47,7 +48,11 @@ static int64_t awaited_until_ns(const struct inode *in)
 {
     if (in->commit_ns)
         return in->commit_ns + bound_ns(COMMIT_NS);
-    return creation_is_local(in) ? in->creation->opened_ns + bound_ns(NEW_FILE_NS) : 0;
+
+    const bool is_new = creation_is_local(in);
+
+    assert(!is_new || in->creation);
+    return is_new ? in->creation->opened_ns + bound_ns(NEW_FILE_NS) : 0;
 }
 
 static int64_t end_ns(struct fs *fs, const void *data)
