@@ -44,8 +44,17 @@ health_has() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
     echo usable >"$M1/$T"
 }
 
-fall_behind() { # member 3 misses more than the log keeps for it
+has_run_for() { (($(said_by 1 uptime) >= $1)); }
+
+# The leader keeps much more of its log for a member that it has heard within election-timeout, which
+# is 10 s here. A fast machine writes all that member 3 has to miss in less than that.
+stop_until_away() {
     member_stop 3
+    wait_until 60 has_run_for $(($(said_by 1 uptime) + 12))
+}
+
+fall_behind() { # member 3 misses more than the log keeps for it
+    stop_until_away
     for _ in $(seq 190); do head -c 1000000 /dev/urandom >"$M1/$T"; done
 }
 
@@ -82,7 +91,7 @@ hold_after_failed_fetch() {
 @test "a voter that cannot catch up does not count, and health says why" {
     echo wipe >"$M1/.quorum/compact"
     wait_until 120 is_small 3
-    member_stop 3
+    stop_until_away
     for n in $(seq 190); do head -c 1000000 /dev/urandom >"$M1/$T-$n"; done
     cp "$M1/$T-1" "$M1/$T"
     fill_disk 3 $((150 << 20))
