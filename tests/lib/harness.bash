@@ -373,9 +373,9 @@ log_check() {
     done
     for log in "$QFS_ROOT"/sanitizer*; do
         [ -e "$log" ] || continue
-        cat "$log" >&2
+        # A daemon that is killed during its leak check leaves only these lines, which report no fault.
+        ! grep -aEv '^==[0-9]+==(Unable to get registers from thread|Running thread [0-9]+ was not suspended)' "$log" >&2 || rc=1
         rm -f "$log"
-        rc=1
     done
     return $rc
 }
