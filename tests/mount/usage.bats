@@ -42,7 +42,7 @@ widest() { sed 's/\x1b\[[0-9]*m//g' | tr -d '\r' | wc -L; }
     holds f '1\n'
 }
 
-@test "a time that may mean months deletes no history, and draws a warning elsewhere" {
+@test "a time that may mean months is refused on each command line" {
     local before both='write 6m for minutes, or 180d for months'
     before=$(quorumfs config "$MNT" retain)
     for value in time:6M 'bytes:5M, time: 6 M' time:6M,bytes:1G; do
@@ -56,9 +56,25 @@ widest() { sed 's/\x1b\[[0-9]*m//g' | tr -d '\r' | wc -L; }
     ends_with 0 'retain is now time:3001s' quorumfs config "$MNT" set retain time:3001
     ends_with 0 'bytes:500M' quorumfs config "$MNT" set retain time:90MIN,bytes:500M
     same output "$(quorumfs config "$MNT" set retain "$before")" ''
-    ends_with 0 "$both; it counts as minutes" quorumfs wait "$T" --timeout 6M
-    quorumfs log "$T" --since '6M ago' 2>&1 | grep "$both"
-    quorumfs init "$S/data" --retain time:6M 2>&1 | grep "$both"
+    ends_with 2 "$both" quorumfs config "$MNT" set session-ttl 6M
+    ends_with 2 "$both" quorumfs wait "$T" --timeout 6M
+    ends_with 2 "$both" quorumfs log "$T" --since '6M ago'
+    ends_with 2 "$both" quorumfs put "$T/key" value --ttl 6M
+    ends_with 2 "$both" quorumfs follow "$T" "$S/copy" --once --delay 1m..6M
+    ends_with 2 "$both" quorumfs member add --for 6M --mount "$MNT"
+    ends_with 2 "$both" quorumfs member add --reader --forget-after 6M --mount "$MNT"
+    ends_with 2 "$both" quorumfs member remove --away-for 6M --mount "$MNT"
+    ends_with 2 "$both" quorumfs init "$S/data" --retain time:6M
+    ends_with 2 "$both" quorumfs init "$S/data" --timeout 6M
+    same 'what was made' "$(ls "$T")$(ls "$S")" ''
+}
+
+@test "a time with M that an earlier init has saved still counts as minutes" {
+    quorumfs init "$S/data"
+    echo 'linger = 2 M' >>"$S/data/quorumfs.conf"
+    run quorumfs check --settings "$S/data"
+    same status "$status" 0
+    says "$output" 'counts as minutes: write 2 m'
 }
 
 @test "config gets and sets, also as JSON, and corrects the name of a setting" {

@@ -7,7 +7,6 @@
 #include "fs/cmd/admin/readers.h"
 #include "fs/cmd/base/terminal.h"
 #include "fs/cmd/endpoint/open.h"
-#include "fs/common/settings/value.h"
 #include "fs/cmd/endpoint/revision.h"
 #include "fs/common/progress.h"
 
@@ -70,8 +69,6 @@ static int compact_before(struct client *c, const char *text)
     int64_t rev = 0;
     int status;
 
-    if (value_may_mean_months(text, c->why))
-        return OPTS_EXIT_USAGE;
     if (revision_is_gone(c, text))
         return 0;
     status = revision_find(c, text, true, &rev);

@@ -75,8 +75,6 @@ static void say_understood(const char *name, const char *value)
 {
     struct buf canonical = {0};
 
-    if (value_setting_has_time(name))
-        client_warn_of_months(value);
     if (opts_is_cluster(name) && !value_setting(name, value, &canonical, NULL))
         client_warn("%s is now %s", name, buf_cstr(&canonical));
     buf_fini(&canonical);
@@ -91,7 +89,7 @@ static int change_setting(struct client *c, const char *name, const char *value)
                             "%s is a setting of the member: change it in quorumfs.conf in the data "
                             "directory, and restart the member",
                             name);
-    if (!strcmp(name, "retain") && value_may_mean_months(value, c->why)) /* older members take it */
+    if (value_setting_has_time(name) && value_may_mean_months(value, c->why))
         return OPTS_EXIT_USAGE;
     status = write_file(c, client_format(c, "config/%s", name), name, value);
     if (!status && opts_quota_is_large(name, value))

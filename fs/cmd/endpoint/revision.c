@@ -245,12 +245,13 @@ int revision_find(struct client *c, const char *text, bool from_begin, int64_t *
     int64_t ns, logged = 0;
     int error, status;
 
+    if (!name && value_may_mean_months(text, c->why))
+        return OPTS_EXIT_USAGE;
     if (!name)
         return client_usage(c,
                             "bad revision \"%s\": allowed are a number, head-N, "
                             "a time like \"2026-11-22 10:00\", and \"10m ago\"",
                             text);
-    client_warn_of_months(text);
     if (is_exact_time(text, &ns) && (status = search_log(c, ns, &logged)))
         return status;
     error = logged ? 0 : find_name(c, name, out);

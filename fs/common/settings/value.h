@@ -14,17 +14,16 @@
  * QE_NOMEM. */
 int value_trim(const char *text, struct buf *out);
 
-/* Sizes and times may have a fraction, and a blank before the unit. Capitals do not matter. False:
- * not understood, or too large. */
+/* Sizes and times may have a fraction, and a blank before the unit. Capitals do not matter, but for M
+ * in a time. False: not understood, or too large. */
 
 /* Bytes: a plain number, or with K, KB or KiB, which all mean 1024; M, G and T likewise. */
 bool value_size(const char *text, int64_t *bytes);
 /* Nanoseconds: a plain number counts seconds; ms, s, m, h, d. */
 bool value_time(const char *text, int64_t *ns);
-/* systemd reads the unit M as months, and we read minutes. If a time in the text has that unit, this
- * appends a sentence with both spellings to `why`. Of the limits of `retain`, only `time` counts. */
+/* Whether a time in the text has the unit M, which is months for systemd and minutes for others. If so,
+ * `why`, which may be NULL, gets both spellings. Of the limits of `retain`, only `time` counts. */
 bool value_may_mean_months(const char *text, struct buf *why);
-#define VALUE_MONTHS_WARNING "%s; it counts as minutes"
 /* yes, true, on, 1; no, false, off, 0. */
 bool value_yes(const char *text, bool *yes);
 
