@@ -26,7 +26,7 @@ struct wire_hooks {
 
 /* Looks the address up and connects to the first of its addresses that answers. With `side`
  * (which lives longer) all is sealed by TLS, and `up` comes after the handshake; without it and
- * without `insecure`, only to loopback addresses. The outcome comes through the hooks, later. QE_INVAL,
+ * without `insecure`, only to loopback, and only if wire_has_own_user. The outcome comes through the hooks, later. QE_INVAL,
  * QE_NOMEM. */
 int wire_connect(uv_loop_t *loop, const char *address, bool insecure, const struct tls_side *side, const struct wire_hooks *hooks, struct wire **out);
 /* What is left of a caller's time limit for an attempt; 0 or less: it has passed. The time begins when the resolver has
@@ -49,6 +49,8 @@ size_t wire_unsent(const struct wire *c); /* those, and the ones in the socket t
 void wire_close(struct wire *c, void (*closed)(void *data), void *data);
 
 const struct tls *wire_tls(const struct wire *c); /* NULL: in the clear */
+/* Whether the other end is on this machine, and belongs to root or to our user. If not, `text` says so. */
+bool wire_has_own_user(const struct wire *c, char *text, size_t size);
 void wire_prefer_ip4(struct wire *c);    /* right after wire_connect: a name is tried by IPv4 first */
 void wire_redial(struct wire *c);        /* an address that has not answered yet gets another SYN. The next call looks for its answer */
 /* Once it is up: what was sent and is not acknowledged for so long breaks the connection. */

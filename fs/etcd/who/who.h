@@ -63,6 +63,4 @@ void who_changed(struct who *who, const struct store_change *changes, size_t n, 
 /* Reads users and roles again if they have changed. Cheap. */
 void who_look(struct api_server *server);
 
-bool who_is_loopback(const struct sockaddr *address);
-
 #endif

@@ -19,8 +19,6 @@ struct who {
      * UINT32_MAX: it maps all. */
     uint32_t unmapped_uid, unmapped_gid;
     struct identity *etcd_user; /* NULL: it is not set */
-    int diag;                   /* a netlink socket, or -1 */
-    uint32_t diag_sequence;
     struct account accounts[ACCOUNTS_KEPT];
 
     struct rules rules;
@@ -50,10 +48,6 @@ struct identity *identity_of_account(struct api_server *server, uint32_t uid);
 struct identity *identity_of_user(const struct who *who, struct user *user);
 /* The user's roles may have changed. */
 void identity_renew(const struct user *user);
-
-/* ---- socket.c ---- */
-
-void socket_find_unmapped(struct who *who);
 
 /* ---- token.c ---- */
 
