@@ -473,12 +473,12 @@ tokens() { quorumfs token "$@" --mount "$M1"; }
     quorumfs ls conf --token-file token
 }
 
-@test "a secret that goes to an open file: chmod 600, or -o" {
+@test "a secret that goes to an open file closes it, as -o does" {
     one_with_tls
     install -m 644 /dev/null token
-    said=$(tokens create t --read conf 2>&1 >token)
-    take_advice 'other users can read: (chmod 600) it, or use -o FILE' token
-    same stderr "$(tokens rotate t 2>&1 >token)" ''
+    tokens create t --read conf >token
+    same mode "$(stat -c %a token)" 600
+    quorumfs ls conf --token-file token
     is_quiet tokens rotate t -o other
     same mode "$(stat -c %a other)" 600
 }

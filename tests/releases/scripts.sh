@@ -169,6 +169,7 @@ publish_first() { # mount|token
     from=("$T/app")
     [ "$1" = token ] || return 0
     quorumfs invite "$MNT" --name "${T##*/}" --only "${T##*/}/app" >token
+    chmod a+r token # several users follow with it
     from=("${T##*/}/app" --line "$S/token")
 }
 

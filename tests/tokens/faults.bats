@@ -213,5 +213,6 @@ change_some() {
     quorumfs control parts "remove $T" --mount "$data"
     ends_with 3 'do not know this token' stranger follow "$T" live --line line --once
     quorumfs invite "$data" --name new --only "$T/nginx" >line
+    chown 54321 line
     stranger follow "$T/nginx" new --line line --once
 }

@@ -107,6 +107,7 @@ teardown() { leave_token_test; }
     echo 2 >"$M1/$T/nginx/conf"
     rollout_says '1 runs it, 1 refused'
     quorumfs invite "$M1" --name "$T-next" --only "$T/nginx" >next
+    chown 54321 next
     start_stranger follow "$T/nginx" live --line next
     rollout_says '2 run it, 1 refused'
     mkdir src && echo 3 >src/conf

@@ -50,6 +50,7 @@ expire() { date -ud "$2" +'until %FT%TZ' >>"$M1/.quorum-parts/$1"; }
 @test "a token that expires during a wait undoes nothing, and fails rollout until it is revoked" {
     invite --only "$T/nginx"
     quorumfs invite "$M1" --name "canary$T" --only "$T/nginx" >canary
+    chown 54321 canary
     start_stranger follow "$T/nginx" b --line canary
     mkfifo -m 666 go
     follower a --timeout 5m --check "! grep 2 conf || { touch $S/checks; read x <$S/go; }"
@@ -69,6 +70,7 @@ expire() { date -ud "$2" +'until %FT%TZ' >>"$M1/.quorum-parts/$1"; }
     local name
     for name in cut stopped killed; do
         quorumfs invite "$M1" --name $name --only "$T/nginx" >$name.token
+        chown 54321 $name.token
         start_stranger follow "$T/nginx" $name --line $name.token
     done
     rollout_says '3 run it'

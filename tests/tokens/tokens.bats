@@ -19,8 +19,9 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     ln -s /etc/absolute "$M1/$T/nginx/link"
     create --publish "$M1/$T/nginx"
     same mode "$(stat -c %a token)" 600
-    invite_output=$(token create "web$T" --read "$T/nginx" 2>&1 >line)
-    [[ $invite_output == *'other users can read'* ]]
+    token create "web$T" --read "$T/nginx" >line
+    same 'mode of standard output' "$(stat -c %a line)" 600
+    chown 54321 line
     start_stranger follow "$T/nginx" live --token-file line --check '! grep typo conf'
     rollout_says '1 runs it'
     mkdir src && echo typo >src/conf

@@ -40,6 +40,7 @@ by_transaction() {
 @test "inotify, streams, etcd's watches and followers hear of each kind of writer" {
     local way revision
     quorumfs invite "$M1" --name w --only "$T" --write "$T" >token
+    chown 54321 token
     revision=$(on 1 rev)
     watch inotify -m --format '%e %f' -e create,close_write "$M1/$T"
     background cat "$M1/.quorum/since/$revision/$T/.events" >stream

@@ -28,6 +28,24 @@ static int fill(struct secret_file *f, const struct stat *old)
     return close(fd) && !error ? errno : error;
 }
 
+/* Closes a file that the shell has opened with its umask. Another group than ours was chosen by
+ * somebody, and stays. */
+static int make_output_private(struct client *c)
+{
+    struct stat st;
+    mode_t open;
+
+    if (fstat(STDOUT_FILENO, &st) || !S_ISREG(st.st_mode))
+        return 0;
+    open = st.st_mode & (st.st_gid == getegid() ? S_IRWXG | S_IRWXO : S_IRWXO);
+    if (!open || !fchmod(STDOUT_FILENO, st.st_mode & ALLPERMS & ~open))
+        return 0;
+    return client_fail(c,
+                       "other users could read the secret in the file of standard output, whose "
+                       "mode cannot be changed: %s; use -o FILE",
+                       strerror(errno));
+}
+
 int secret_file_prepare(struct client *c, const char *text, struct secret_file *out)
 {
     const char *typed = c->option[CLIENT_OUTPUT];
@@ -37,7 +55,7 @@ int secret_file_prepare(struct client *c, const char *text, struct secret_file *
 
     *out = (struct secret_file){.text = client_format(c, "%s\n", text)};
     if (!typed || !strcmp(typed, "-") || !strcmp(typed, "/dev/stdout"))
-        return 0;
+        return make_output_private(c);
     if (show_has_secret(typed))
         return client_usage(c, "bad value \"%s\" for -o: it is a token, and not a FILE", typed);
     out->path = path_resolve(c, typed, true);
@@ -57,8 +75,6 @@ int secret_file_prepare(struct client *c, const char *text, struct secret_file *
 
 int secret_file_deliver(struct client *c, const struct secret_file *f)
 {
-    struct stat st;
-
     cleanup_forget(CLEANUP_FILE);
     if (f->path && rename(f->temporary, f->path))
         return client_fail(c, "the token is in \"%s\", which cannot be renamed: %s", f->temporary,
@@ -67,9 +83,6 @@ int secret_file_deliver(struct client *c, const struct secret_file *f)
         path_flush_name(f->path);
         return 0;
     }
-    if (!fstat(STDOUT_FILENO, &st) && S_ISREG(st.st_mode) && st.st_mode & (S_IRGRP | S_IROTH))
-        client_warn(
-            "the secret goes to a file that other users can read: chmod 600 it, or use -o FILE");
     if (fputs(f->text, stdout) < 0 || fflush(stdout))
         return client_fail(
             c, "the new secret is already valid, but cannot be printed, so create another one: %s",
