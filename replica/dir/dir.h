@@ -82,7 +82,7 @@ int dir_init(struct dir *d, const char *path);        /* names only; QE_NOMEM */
 void dir_fini(struct dir *d);                         /* lets go of the lock */
 char *dir_join(const char *dir, const char *name);    /* a new string, or NULL */
 
-/* Takes DIR/lock, waiting up to wait_ms. QE_LOCKED with the other process in `why`. */
+/* Makes DIR private (private.h), and takes DIR/lock, waiting up to wait_ms. QE_LOCKED with the other process in `why`. */
 int dir_lock(struct dir *d, int wait_ms, struct buf *why);
 /* The same without making or changing anything, for looking at a directory that nobody serves; a
  * missing file is no obstacle. Waits five seconds for a member that was just unmounted. */

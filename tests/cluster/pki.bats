@@ -134,7 +134,8 @@ unhealthy() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
     port=$(next_ports)
     certificate host9 IP:127.0.0.1
     mkdir -p "$d/m"
-    "$QUORUMFS" init "$d/d" --id 1 --cluster "1=127.0.0.1:$port" --insecure yes --tls-cert "$QFS_ROOT/host9.pem"
+    "$QUORUMFS" init "$d/d" --id 1 --cluster "1=127.0.0.1:$port" --insecure yes
+    echo "tls-cert = $QFS_ROOT/host9.pem" >>"$d/d/quorumfs.conf" # init would refuse it
     DIR=$d/d MNT=$d/m daemon_start
     same closed "$(cat "$d/m/.quorum/config/closed")" no
     wait_until 30 grep -q 'tls-ca and tls-cert have no effect, since the cluster runs without TLS' "$d/m/.quorum/health"

@@ -94,7 +94,7 @@ certificate() { # certificate NAME [KEY]: $S/NAME.pem and .key, signed by itself
     openssl req -x509 -newkey "${2:-ed25519}" -nodes -subj "/CN=$1" -days 2 \
         -keyout "$S/$1.key" -out "$S/$1.pem" 2>/dev/null
 }
-init_with() { rm -rf "$S/data" && "$QUORUMFS" init "$S/data" "$@"; }
+init_with() { rm -rf "$S/data" && "$QUORUMFS" init "$S/data" --closed yes "$@"; }
 
 @test "certificates that are indented, trusted or run together are all read" {
     certificate a

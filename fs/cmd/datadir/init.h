@@ -7,6 +7,8 @@
 /* Makes a cluster of one with the loaded options, and says so on stdout. 0 or QE_* with a
  * sentence. */
 int init_cluster(const struct fs_options *o, struct buf *why);
+/* Refuses a safety setting that would have no effect on a new machine: QE_INVAL with a sentence. */
+int init_check_safety(const struct fs_options *o, struct buf *why);
 /* The whole command. Returns the exit status. */
 int init_run(struct client *c);
 

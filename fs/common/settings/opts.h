@@ -111,6 +111,9 @@ void opts_unsave(const struct fs_options *o, int64_t was);
 int opts_settle_id(struct fs_options *o, uint32_t member, struct buf *why);
 /* Whether this member serves etcd's API. */
 bool opts_serves_etcd_api(const struct fs_options *o);
+/* Whether etcd-ca is set, but guards no URL of `etcd`. */
+bool opts_etcd_ca_is_unused(const struct fs_options *o);
+#define OPTS_ETCD_CA_UNUSED "etcd-ca has no effect, since etcd has no https URL: give it one, or remove etcd-ca"
 /* Reads a short file as people save it: without a byte order mark, and with plain newlines. An error comes with a sentence. */
 int opts_read_text(const char *path, struct buf *text, struct buf *why);
 void opts_free(struct fs_options *o);

@@ -15,6 +15,8 @@ bool reach_widen(const struct fs_options *o, const char *listen, const char *wid
 /* Whether a new cluster of one is closed: --closed says so, or its address is reached from other
  * machines and `insecure` is not set. */
 bool reach_is_closed(const struct fs_options *o);
+/* Whether the new member or reader has TLS, for that reason, by --key or by a join token. */
+bool reach_has_tls(const struct fs_options *o);
 /* Whether the new member may speak with other machines: sealed, or in the clear if that is wanted. */
 bool reach_goes_out(const struct fs_options *o);
 
