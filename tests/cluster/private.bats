@@ -124,9 +124,9 @@ makes_all_files() { # makes_all_files UMASK
 @test "a token's file keeps a group that was chosen for it, and one that cannot be closed gets no secret" {
     quorumfs init d1 --listen "127.0.0.1:$port" --closed yes
     start 1
-    install -m 644 -g 1234 /dev/null token
-    quorumfs token create web --read app --mount m1 >token
-    same mode "$(stat -c %a token)" 640
+    install -m 644 -g 1234 /dev/null file
+    quorumfs token create web --read app --mount m1 >file
+    same mode "$(stat -c %a file)" 640
     install -m 666 -o 1234 /dev/null foreign
     fails_with 'use -o FILE' bash -c 'setpriv --bounding-set -fowner "$@" >foreign' - \
         "$QUORUMFS" token create other --read app --mount m1

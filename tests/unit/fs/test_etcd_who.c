@@ -156,7 +156,6 @@ static int setup(void **state)
     kit.uid = 0;
     server = (struct api_server){
         .reader = kit.r, .review_calls = count_review, .who = calloc(1, sizeof(struct who))};
-    server.who->diag = -1;
     connection = (struct caller){.lacks = "it has no socket"};
     now_ns = kit.time_ns;
     is_signer_trusted = true;
