@@ -677,12 +677,24 @@ as_nobody() { setpriv --reuid=65534 --regid=65534 --clear-groups "$@"; }
     same message "$(cat "$Q/txn/a/message")" "$(printf %0255d 1)"
 }
 
-@test "sixteen are open at most" {
-    local i
-    for i in $(seq 16); do mkdir "$Q/txn/m$i"; done
-    fails_with 'Too many open files' mkdir "$Q/txn/m17"
-    commit m1
-    mkdir "$Q/txn/m17"
+# bats test_tags=timed
+@test "a thousand are open at most, and none that is in use makes way" {
+    python3 - "$Q/txn" <<'P'
+import errno, os, sys
+os.chdir(sys.argv[1])
+for i in range(1000):
+    os.mkdir('m%d' % i)
+for i in range(1000):
+    os.access('m%d/tree/x' % i, os.F_OK)
+try:
+    os.mkdir('more')
+    sys.exit('there is no limit')
+except OSError as e:
+    assert e.errno == errno.EMFILE, e
+with open('m1/commit', 'w') as f:
+    f.write('\n')
+os.mkdir('more')
+P
 }
 
 @test "names are letters, digits, . _ -" {

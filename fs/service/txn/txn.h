@@ -11,10 +11,9 @@
 
 enum {
     TXN_NAME_MAX = 64,
-    /* Number of transactions; beyond these, mkdir fails with EMFILE. */
-    TXN_PER_UID = 16,       /* of one user, OPEN or COMMITTING */
-    TXN_ALL_PER_UID = 1000, /* of one user, finished ones included */
-    TXN_ALL_MAX = 8192,     /* of all users, finished ones included */
+    /* Number of unfinished transactions, and again of finished ones; beyond these, mkdir fails with EMFILE. */
+    TXN_PER_UID = 1000,     /* of one user */
+    TXN_ALL_MAX = 8192,     /* of all users */
     /* Size of one transaction; beyond these, a change or read fails with E2BIG. */
     TXN_OPS_MAX = 16384,    /* operations */
     TXN_OPS_FEW = 40,       /* the same with the failpoint txn.ops */
@@ -28,6 +27,7 @@ enum {
     TXN_READ_COST = 192,    /* bytes counted for the record of a read */
     TXN_OP_COST = 64,       /* bytes counted for an operation, besides names and contents */
     TXN_IDLE_S = 3600,      /* a transaction ends after this time without use */
+    TXN_YIELD_S = 10,       /* or after this time, if its user has reached a limit (txn_limits.c) */
     TXN_KEPT_S = 1,         /* for how long the kernel may keep attributes that only this
                              * transaction changes: cp -r walks there again for each file */
 };
@@ -105,6 +105,8 @@ struct txn {
     uint64_t view;             /* view number of tree/; another transaction may get it later */
     uid_t uid;                 /* the user who made the transaction */
     gid_t gid;
+    pid_t program;             /* the process that it is for; 0: unknown; -1: that has ended */
+    bool by_script;            /* that is the parent of the mkdir(1) or mktemp(1) that made it */
     int64_t rev;               /* the revision of the picture */
     int64_t begun_ns;          /* wall clock */
     int64_t used_ns;           /* the last use, in boot time */

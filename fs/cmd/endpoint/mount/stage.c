@@ -156,11 +156,14 @@ static int pack_all(struct packing *p, int fd)
 static int send_archive(struct update *u, struct comparison *k, const char *top)
 {
     struct packing p = {.u = u, .k = k, .top = top};
-    int fd, status;
+    const char *file = client_format(u->c, "%s/tree.tar", u->txn->dir);
+    int fd, status, tries = 0;
 
     if (libarchive_load(u->c->why))
         return OPTS_EXIT_FAILED;
-    fd = open(client_format(u->c, "%s/tree.tar", u->txn->dir), O_WRONLY | O_CLOEXEC);
+    do
+        fd = open(file, O_WRONLY | O_CLOEXEC);
+    while (fd < 0 && errno == EBUSY && mount_await_turn(&tries));
     if (fd < 0)
         return mount_explain_refusal(u, errno);
     p.archive = client_memory(libarchive.archive_write_new());

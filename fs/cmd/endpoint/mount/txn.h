@@ -18,6 +18,10 @@ struct mount_update {
 
 extern const struct update_ops mount_update_ops;
 
+/* Pauses before another try at a full limit of transactions. `tries` begins with 0. False: give up.
+ */
+bool mount_await_turn(int *tries);
+
 /* stage.c */
 bool mount_needs_same(struct update *u, const struct changes *changes);
 int mount_stage(struct update *u, struct comparison *k);

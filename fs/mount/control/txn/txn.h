@@ -18,6 +18,18 @@
 #include "fs/common/hash.h"
 #include "fs/mount/host/perm.h"
 
+static inline bool txn_is_unfinished(const struct txn *t)
+{
+    return t->state == TXN_OPEN || t->state == TXN_COMMITTING;
+}
+
+/* ---- txn_limits.c: these end abandoned transactions if they have to ---- */
+
+bool txn_limits_admit(struct fs *fs, uid_t uid); /* whether the user may begin one more */
+bool txn_limits_allow_bytes(const struct txn *t, size_t bytes);
+bool txn_limits_allow_tar(const struct txn *t, uid_t uid); /* whether the user may open its tree.tar */
+void txn_limits_note_program(struct txn *t, pid_t caller); /* `caller` waits in mkdir */
+
 /* ---- txn_noted.c ---- */
 
 void txn_note(struct txn *t);
@@ -28,6 +40,7 @@ void txn_drop_note(struct txn *t);
 struct txn *txn_of_view(const struct fs *fs, uint64_t view); /* NULL: it has finished */
 struct txn *txn_of_serial(const struct fs *fs, uint64_t serial); /* NULL: it was removed */
 void txn_used(struct txn *t); /* puts off the end after TXN_IDLE_S */
+void txn_free(struct txn *t); /* not during its commit, unless the mount ends */
 /* The result of the commit is known, or that there can be none: answers the writes to `commit`, and
  * frees all that was read and changed. Frees `t` if it is doomed. */
 void txn_finish(struct txn *t, enum txn_state state, int err, int64_t rev);
@@ -67,6 +80,8 @@ int txn_require_allowed(struct txn *t, const struct perm *who);
 void txn_tar_open(fuse_req_t req, struct txn *t, struct fuse_file_info *fi);
 void txn_tar_write(fuse_req_t req, const char *data, size_t size, struct fuse_file_info *fi);
 void txn_tar_release(fuse_req_t req, struct fuse_file_info *fi);
+/* The transaction has ended, so an open tree.tar gives up its unpacker. */
+void txn_tar_dismiss(struct txn *t);
 /* Whether only a part of an archive has come so far. */
 bool txn_tar_unfinished(const struct txn *t);
 
