@@ -23,6 +23,7 @@ setup() {
 }
 teardown() {
     rm -f "$S/hold"
+    for id in 2 3 r1; do member_resume "$id" 2>/dev/null || true; done
     [ ${#jobs[@]} = 0 ] || { kill "${jobs[@]}"; wait "${jobs[@]}"; } 2>/dev/null || true
     leave_cluster_test
 }
@@ -225,6 +226,71 @@ is_not_undone_after() {
     umount -l "$QFS_ROOT/mr1"
     readers_start r1
     becomes "after its restart" '2 0 0 0 0' counts
+}
+
+# A canary runs on member 3, and a follower without a check on member 1. $S/token may publish.
+start_canary() {
+    hand_over 1
+    follow 1
+    follow 3 --check '! grep typo conf'
+    quorumfs token create "$T" --publish "$T" -o "$S/token" --mount "$M1" 2>/dev/null
+    becomes followers '2 0 0 0 0' counts
+    echo typo >"$S/src/conf"
+}
+publish_by_token() { quorumfs publish "$S/src" "$T" --token-file "$S/token" "$@"; }
+is_unreachable() { grep -q unreachable "$M1/.quorum/members/$1/state"; }
+
+# bats test_tags=slow
+@test "--wait does not pass a change that a paused canary has not tried" {
+    local way waiter
+    start_canary
+    member_pause 3
+    wait_until 30 is_unreachable 3
+    for way in publish publish_by_token; do
+        fails_with 'member 3 is slow or paused' "$way" --wait --undo --timeout 3s
+        holds "$M1/$T/conf" '1\n'
+    done
+    fails_with 'member 3 is slow or paused' quorumfs rollback "$M1/$T" --wait --timeout 3s
+    echo 1 >"$M1/$T/conf"
+    publish --wait --undo >"$S/said" 2>&1 3>&- &
+    waiter=$!
+    wait_until 30 grep -q typo "$S/live1/conf"
+    member_resume 3
+    ! wait "$waiter" || false
+    grep 'was refused, and revision .* has undone it' "$S/said"
+}
+
+# bats test_tags=slow
+@test "--wait passes when a paused member is back, and does not wait for one that is down" {
+    local waiter
+    start_canary
+    member_pause 2
+    echo 2 >"$S/src/conf"
+    publish_by_token --wait 3>&- &
+    waiter=$!
+    wait_until 30 grep -q 2 "$S/live3/conf"
+    member_resume 2
+    wait "$waiter"
+    member_kill 2
+    echo 3 >"$S/src/conf"
+    publish --wait --timeout 20s
+    members_start 2
+    wait_all_follow
+}
+
+# bats test_tags=timed
+@test "--wait waits for a paused reader, and not for a member that has been silent for a minute" {
+    start_canary
+    echo 2 >"$S/src/conf"
+    member_pause r1
+    fails_with 'a reader is slow or paused' publish --wait --timeout 1s
+    member_resume r1
+    member_pause 2
+    wait_until 90 eval "! grep -q late\$ '$M1/.quorum/followers'"
+    echo 3 >"$S/src/conf"
+    publish --wait --timeout 5s
+    member_resume 2
+    wait_all_follow
 }
 
 @test "publish --wait --undo outlives the reader of its output" {
