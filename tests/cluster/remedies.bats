@@ -302,12 +302,13 @@ load remedies
 
 # ---- Files ----
 
-@test "a .git that was published: --exclude, rm -r and compact --wipe" {
+@test "a .git that was published: rm -r and compact --wipe" {
     one_member
     mkdir -p conf/.git
     echo credentials-of-git >conf/.git/config
-    says 0 '--exclude .git leaves it out' quorumfs publish conf "$M1/conf"
-    take_advice 'also remove it with (quorumfs rm -r)' "$M1/conf/.git"
+    cp -r conf "$M1"
+    says 0 'The tree has an older copy' quorumfs publish conf "$M1/conf"
+    take_advice 'remove that with (quorumfs rm -r)' "$M1/conf/.git"
     take_advice "from the history with ($LINE)" --mount "$M1"
     is_quiet quorumfs publish conf "$M1/conf" --exclude .git
     absent "$M1/conf/.git"

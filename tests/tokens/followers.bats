@@ -181,9 +181,9 @@ coming_and_going() {
     fails_with 'has vanished' quorumfs rollout "$M1/$T/db"
 }
 
-@test "publish says when it changes an owner, and warns of .git" {
-    mkdir -p src/.git && echo 2 >src/conf && chown -R 2003:2003 src && chown 7:7 "$M1/$T/nginx/conf"
-    quorumfs publish src "$M1/$T/nginx" --owner keep 2>&1 | grep '\.git" is published too'
-    same owners "$(stat -c %u "$M1/$T/nginx"/{,conf,.git} | xargs)" '0 7 0'
+@test "publish says when it changes an owner" {
+    mkdir -p src/new && echo 2 >src/conf && chown -R 2003:2003 src && chown 7:7 "$M1/$T/nginx/conf"
+    quorumfs publish src "$M1/$T/nginx" --owner keep
+    same owners "$(stat -c %u "$M1/$T/nginx"/{,conf,new} | xargs)" '0 7 0'
     quorumfs publish src "$M1/$T/nginx" 2>&1 | grep 'gets the owner 2003:2003 of its source instead of 0:0, and 2 more'
 }

@@ -80,7 +80,7 @@ permissions() { (cd etc && stat -c '%g:%a' "$@" | xargs); }
     preserving
     chmod 600 etc/{replaced,delivered}
     for _ in 1 2; do
-        quorumfs publish empty "$tree"
+        quorumfs publish empty --max-delete 9 "$tree"
         preserving
         same 'what is left' "$(cat etc/*)" original
         quorumfs rollback "$tree"

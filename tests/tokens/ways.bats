@@ -297,32 +297,29 @@ dashes() {
     echo piped | q put app/k -mwhy 2>errors
     same 'said of a message' "$(<errors)" ''
     same 'value beside a message' "$(q get app/k)" piped
-    q put app/k - < <(echo piped) 2>errors
-    grep 'the value is a dash' errors
+    echo other | ends_with 2 'to store standard input, give no VALUE' q put app/k -
+    same 'value after that' "$(q get app/k)" piped
+    echo other | q put app/k --json -- - >/dev/null
+    same 'a dash' "$(q get app/k)" -
+    q put app/k @daily
+    same 'an at sign, as in etcdctl' "$(q get app/k)" @daily
     for _ in 1 2; do ends_with 0 revision q put app/beat --ttl=1h --json </dev/null; done
     q rm app/beat
-    q put app/k --message=x </dev/null 2>errors
-    grep 'taken for options' errors
+    ends_with 1 'write -- before it' q put app/k --message=x </dev/null
 }
 
 @test "put neither loses nor shows a value that begins with a dash" { by_each_way dashes; }
 
 empty_input() {
-    local undo
-    ends_with 0 revision q put app/k </dev/null
+    for _ in 1 2; do ends_with 0 revision q put app/k </dev/null; done
     q put app/k good
-    q put app/k </dev/null 2>errors
-    same value "$(q get app/k)" ''
-    read -ra undo < <(sed -n 's/.*has lost its value; to undo this: quorumfs //p' errors)
-    q "${undo[@]}"
-    same 'value after the advice' "$(q get app/k)" good
-    q put app/k < <(false) 2>errors
-    grep -c 'has lost its value' errors
-    q put app/k good
+    ends_with 1 'standard input is empty' q put app/k </dev/null
+    ends_with 1 "give '' as VALUE" q put app/k < <(false)
+    same value "$(q get app/k)" good
     ends_with 0 revision q put app/k ''
 }
 
-@test "put says how to get back a value that an empty input has replaced" { by_each_way empty_input; }
+@test "put does not replace a value by an empty input" { by_each_way empty_input; }
 
 @test "put does not read the token and the value from one stream" {
     quorumfs put app/k good --token-file /dev/stdin <token
@@ -341,15 +338,126 @@ patterns() {
     local pattern
     echo 1 >src/private
     for pattern in src/private ./src/private "$S/src/private"; do
-        q publish src app -n --exclude "$pattern" 2>errors
-        grep -c 'leaves nothing out.*did you mean "/private"' errors
+        ends_with 2 'did you mean "/private"' q publish src app --exclude "$pattern"
     done
+    ends_with 4 'there is no' q get app/private
+    q publish src app -n --exclude src/absent
     mkdir src/src && echo 1 >src/src/private
     q publish src app --exclude private --exclude src/private --exclude doc/absent --exclude .git 2>errors
     same warnings "$(<errors)" ''
 }
 
-@test "publish warns of an --exclude that begins with the path of the source" { by_each_way patterns; }
+@test "publish refuses an --exclude that begins with the path of the source" { by_each_way patterns; }
+
+checkout() {
+    local option
+    mkdir -p src/{.git,sub/module,deep/er/.git}
+    echo 'url = https://ci:hunter2@host/repo' | tee src/{.git/config,deep/er/.git/config,sub/module/.git}
+    touch src/{conf,.gitignore} && mkfifo src/.git/socket && truncate -s 1G src/.git/pack
+    chmod 0 src/deep/er/.git
+    for option in -n --json --message=again; do
+        q publish src app "$option" 2>errors
+        same "said with $option" "$(grep -c '/\.git" is left out' errors) $(wc -l <errors)" '3 3'
+    done
+    same names "$(q ls -r app | grep git)" app/.gitignore
+    q publish src app --exclude .git 2>errors
+    same 'said of what is excluded' "$(<errors)" ''
+}
+
+@test "publish leaves .git out at any depth, says so, and does not read it" { by_each_way checkout; }
+
+old_checkout() {
+    mkdir src/.git && echo hunter2 >src/.git/config && touch src/conf
+    q put app/.git/config old
+    q publish src app 2>errors
+    grep 'The tree has an older copy' errors
+    same 'that copy' "$(q get app/.git/config)" old
+    q publish src/.git app/.git
+    same 'one that is named' "$(q get app/.git/config)" hunter2
+    mv src/.git src/git
+    q publish src app
+    ends_with 4 'there is no' q get app/.git/config
+    q rollback app
+    same 'after a rollback' "$(q get app/.git/config)" hunter2
+}
+
+@test "publish stores nothing new in a .git that the tree has" { by_each_way old_checkout; }
+
+empty_source() {
+    local option
+    q put app/keys/alice 1
+    ends_with 1 'has no file to publish' q publish src app
+    mkdir src/{keys,.git} && touch src/{.git/config,notes~}
+    for option in -n --json --now; do
+        ends_with 1 '--max-delete 1 allows that' q publish src app --exclude '*~' --exclude .git "$option"
+    done
+    rm src/notes~
+    fails_with 'has no file to publish' q publish src app
+    fails_with 'allows 0' q publish src app --max-delete 0
+    same value "$(q get app/keys/alice)" 1
+    q publish src app --max-delete 1
+    q publish src app >/dev/null # nothing is left to lose
+    q put app/keys/alice 1
+    ln -s keys src/link
+    q publish src app
+}
+
+@test "publish empties DEST only if --max-delete allows that" { by_each_way empty_source; }
+
+# put_and_show ARGUMENT...: puts the file `value`, and prints the events and the tree that result.
+put_and_show() {
+    local before
+    before=$(<"$M1/.quorum/revision")
+    q put "$@" <value >/dev/null
+    quorumfs log "$M1/app" --since "$before" | sed -n 's/^    //p'
+    (cd "$M1" && find app -printf '%p %m %U:%G\n' | sort &&
+        getfattr -R -d -m '^user\.(own|quorum\.version)' app | paste -sd' ')
+    cmp value "$M1/$1"
+}
+
+large_values() {
+    local start
+    for start in '' '\177ELF' 'PK\3\4'; do
+        { printf '%b' "${start//\\/\\0}" && head -c 8000 /dev/zero; } >value
+        put_and_show app/keystore
+        setfattr -n user.own -v 1 "$M1/app/keystore"
+        exec 8<"$M1/app/keystore" && flock 8
+        put_and_show app/keystore
+        fails_with '' flock -n "$M1/app/keystore" true
+        exec 8<&-
+    done
+    chown 7:8 "$M1/app/keystore"
+    put_and_show app/keystore --mode 440
+    put_and_show app/keystore --ttl 1h
+    put_and_show app/keystore
+}
+
+team_directories() {
+    echo v >value
+    install -d -m 2775 -g 77 "$M1/app" && install -d -m 1755 "$M1/app/plain" && chmod g-s "$M1/app/plain"
+    put_and_show app/sub/key
+    put_and_show app/a/b/c/key --mode 640
+    (umask 077 && put_and_show app/private/key)
+    put_and_show app/plain/sub/key
+    cp value src && q publish src app/x/y/z >/dev/null
+    stat -c '%a %g' "$M1"/app/x{,/y}
+}
+
+# like_a_mount FUNCTION
+like_a_mount() {
+    local way
+    for way in mount token; do rm -rf "$M1/app" src && mkdir src && "$1" >"$way.said"; done
+    diff mount.said token.said
+}
+
+@test "put of a large value by token keeps the file and its locks, as on a mount" { like_a_mount large_values; }
+
+@test "put by token inherits the setgid bit, as on a mount" {
+    like_a_mount team_directories
+    quorumfs token create "$T.deep" --publish app/above/own -o deep --mount "$M1" 2>/dev/null
+    quorumfs put app/above/own/sub/key v --token-file deep
+    same "above the token's path" "$(stat -c '%a %g' "$M1"/app/above{,/own,/own/sub} | sort -u)" '2755 77'
+}
 
 closed_pipe() {
     local first

@@ -33,9 +33,10 @@ struct comparison {
     bool owners;      /* owner and group count */
     bool own_groups;  /* a group counts if this process may put it back */
     bool lost_xattrs; /* an attribute that only the old side has counts */
-    bool plain;    /* the old side is a local copy, which has no attributes and no set-id files */
-    bool lenient;  /* what may not be read is a warning, and is counted in `unread` */
-    bool is_quiet; /* it gets no warning */
+    bool plain;     /* the old side is a local copy, which has no attributes and no set-id files */
+    bool lenient;   /* what may not be read is a warning, and is counted in `unread` */
+    bool is_quiet;  /* it gets no warning */
+    bool skips_git; /* a .git of the new side counts as excluded, with a warning */
     size_t unread;
     struct progress *progress; /* counts names; may be NULL */
     struct changes changes;
@@ -47,6 +48,8 @@ struct comparison {
  * not looked at: if the old side has it, it is listed as removed and spared. 0 or an exit status.
  */
 int compare(struct comparison *k, const char *path, bool deep);
+/* Whether a pattern of --exclude matches a path of the tree that lies within k->new. */
+bool compare_matches(const struct comparison *k, const char *typed, const char *path, bool is_dir);
 /* Appends the directories above the path that k->old lacks. 0 or an exit status. */
 int compare_add_parents(struct comparison *k, const char *path);
 /* Says that a path of a side cannot be read. Returns an exit status, or 0 after a warning. */

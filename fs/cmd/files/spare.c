@@ -152,19 +152,40 @@ static bool names_source(struct client *c, const char *dir, const char *source)
                                      !strcmp(whole + strlen(whole) - strlen(ending), ending));
 }
 
-void spare_warn_of_patterns(struct client *c, const char *source)
+/* The first change below the top of the source that the pattern matches; NULL: there is none. */
+static const char *first_match(const struct comparison *k, const char *pattern)
 {
-    for (struct client_repeated *r = c->repeated; r < c->repeated + c->n_repeated; r++) {
-        if (r->option != CLIENT_EXCLUDE)
+    for (size_t i = 0; i < k->changes.n; i++) {
+        const struct change *x = &k->changes.list[i];
+
+        if (path_is_within(x->path, k->new->top) && strcmp(x->path, k->new->top) != 0 &&
+            compare_matches(k, pattern, x->path, x->type == S_IFDIR))
+            return x->path;
+    }
+    return NULL;
+}
+
+int spare_check_patterns(const struct comparison *k)
+{
+    struct client *c = k->c;
+    const char *source = k->new->said;
+
+    for (size_t i = 0; i < c->n_repeated; i++) {
+        const char *pattern = c->repeated[i].value;
+
+        if (c->repeated[i].option != CLIENT_EXCLUDE || c->repeated[i].is_settled)
             continue;
-        for (const char *rest = strchr(r->value, '/'); !r->is_settled && rest && rest[1];
+        for (const char *rest = strchr(pattern, '/'); rest && rest[1];
              rest = strchr(rest + 1, '/')) {
-            r->is_settled =
-                names_source(c, client_format(c, "%.*s", (int)(rest - r->value), r->value), source);
-            if (r->is_settled)
-                client_warn("--exclude \"%s\" leaves nothing out, because a pattern starts inside "
-                            "\"%s\": did you mean \"%s\"?",
-                            r->value, source, rest);
+            const char *dir = client_format(c, "%.*s", (int)(rest - pattern), pattern);
+            const char *meant = names_source(c, dir, source) ? first_match(k, rest) : NULL;
+
+            if (meant)
+                return client_usage(c,
+                                    "nothing was changed: --exclude \"%s\" does not match \"%s\", "
+                                    "because a pattern starts inside \"%s\": did you mean \"%s\"?",
+                                    pattern, meant, source, rest);
         }
     }
+    return 0;
 }

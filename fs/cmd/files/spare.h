@@ -14,9 +14,9 @@
  * number of files that were left for their lease. 0 or an exit status. */
 int spare_changes(struct comparison *k, const char *top, struct side *now,
                   const struct changes *undone, size_t *leased);
-/* After the comparison, it names each --exclude that has matched nothing and begins with the path
- * of the source, as one for tar or rsync does. */
-void spare_warn_of_patterns(struct client *c, const char *source);
+/* After the comparison, it refuses an --exclude that has missed its names because it begins with
+ * the path of the source, as one for tar or rsync does. 0 or an exit status. */
+int spare_check_patterns(const struct comparison *k);
 /* Names each changed file that has a lease in `before`, as far as that can be read. */
 void spare_warn_of_leases(const struct changes *changes, struct side *before);
 
