@@ -218,7 +218,7 @@ Binary files a/$t/binary and b/$t/binary differ
     same revisions "$(revisions d1)" $((r + 1))
     fails_with 'out of range' cat "$MNT/.quorum/log/1..99999999/.events"
     absent "$MNT/.quorum/log/2..1"
-    mkdir "$S/empty" && quorumfs publish "$S/empty" --max-delete 1000 . >/dev/null
+    mkdir "$S/empty" && quorumfs publish "$S/empty" --max-delete 9999 . >/dev/null
 }
 
 @test "log and diff go over the gap of a restore, and stop where history is compacted" {

@@ -226,7 +226,7 @@ remember_open_key() {
 }
 
 @test "publish warns when it opens a directory" {
-    mkdir -p src/private
+    mkdir -p src/private && touch src/conf
     mkdir -m 700 "$tree/private"
     quorumfs publish src "$tree" 2>&1 | grep 'more users can read the files in .*private": .* 700 to 755'
 }
