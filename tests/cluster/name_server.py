@@ -3,6 +3,7 @@
 127.0.0.53 never answers. 127.0.0.54 gives 10.77.0.1 for each name, until that file is removed.
 127.0.0.55 does the same, but ignores the first socket that asks it for a name.
 None of them answers for a name NAME.test while a file READY.NAME exists.
+Each query that is answered adds its name as a line to READY.queries.
 """
 
 import select
@@ -36,9 +37,12 @@ def main() -> None:
         for server in select.select([good, lossy], [], [])[0]:
             query, client = server.recvfrom(512)
             name = query[HEADER_BYTES : query.index(0, HEADER_BYTES)]
-            if Path(f"{ready}.{name[1 : 1 + name[0]].decode()}").exists():
+            label = name[1 : 1 + name[0]].decode()
+            if Path(f"{ready}.{label}").exists():
                 continue
             if server is good or ignored.setdefault(name, client) != client:
+                with open(f"{ready}.queries", "a", encoding="utf-8") as queries:
+                    print(label, file=queries)
                 server.sendto(answer(query, ready.exists()), client)
 
 

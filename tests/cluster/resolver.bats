@@ -11,6 +11,7 @@ name_servers() { printf 'nameserver %s\n' "$@" >"$QFS_ROOT/resolv.conf"; }
 silence_first_server() { name_servers 127.0.0.53 127.0.0.54; }
 has_value() { [ "$(at 1 timeout 60 cat "$QFS_ROOT/m$1/f")" = "$2" ]; }
 status_has() { [[ $(q status "$QFS_ROOT/m$1") == *"$2"* ]]; }
+has_queries() { (($(grep -cx "$1" "$QFS_ROOT/names.queries") >= $2)); }
 
 start() { # start NAME [OPTION...]
     mkdir -p "$QFS_ROOT/m$1"
@@ -143,6 +144,19 @@ teardown() {
         "$QUORUMFS" init "$QFS_ROOT/dlossy" --join-file "$QFS_ROOT/lossy.token" --listen 10.77.0.1:7406
 }
 
+@test "a command with a token works with closed standard descriptors" {
+    local token=$QFS_ROOT/closed.token
+    q token create closed --publish closed --via one.test:7401 -o "$token" --mount "$QFS_ROOT/m1"
+    with() { at 1 timeout 60 sh -c "exec \"\$@\" $1" sh "$QUORUMFS" "${@:2}" --token-file "$token"; }
+    with '<&- 2>&-' put closed/f first
+    with '>&- 2>&-' put closed/f value || same 'status if the revision cannot be printed' $? 1
+    same value "$(with '<&- 2>&-' get closed/f)" value
+    fails_with 'Bad file descriptor' with '>&-' get closed/f
+    fails_with 'Bad file descriptor' with '<&-' put closed/f
+    fails_with /dev/stdin at 1 sh -c 'exec "$0" get closed/f --token-file /dev/stdin <&-' "$QUORUMFS"
+    same value "$(with '' get closed/f)" value
+}
+
 @test "a daemon that stops waits for no lookup" {
     name_servers 127.0.0.53
     RES_OPTIONS='timeout:30 attempts:5' start r --timeout 1s
@@ -157,4 +171,21 @@ teardown() {
     start 2
     wait_until 60 has_value 2 first
     grep -q 'the name server is slow or silent' "$QFS_ROOT/output2"
+}
+
+# The pause between two attempts grows to a second, or half of that by chance. An attempt has two
+# queries. A busy machine only makes them rarer.
+@test "a member whose name has vanished is not called several times a second" {
+    local began
+    start 2
+    wait_until 60 has_value 2 first
+    nap 1.1 # the connections have worked for a second
+    rm "$QFS_ROOT/names"
+    : >"$QFS_ROOT/names.queries"
+    began=$(date +%s%N)
+    at 1 ss -HKt state established dport 7402 >/dev/null
+    wait_until 60 has_queries two 24
+    (($(ms_since "$began") > 3000)) || fail "24 queries took $(ms_since "$began") ms"
+    touch "$QFS_ROOT/names"
+    wait_until 60 has_value 2 first
 }
