@@ -201,24 +201,46 @@ static const char *meaning_of(long status)
     return "it does not allow that address or port";
 }
 
+/* Returns the status in the first line, or -1 if that is not HTTP. */
+static long status_of(const char *answer)
+{
+    const char *code = answer + strcspn(answer, " \n");
+
+    if (strncmp(answer, "HTTP/1.", strlen("HTTP/1.")) != 0 || *code != ' ' ||
+        strspn(code + 1, DIGITS) != 3)
+        return -1;
+    return strtol(code, NULL, 10);
+}
+
+/* Returns what follows the first empty line, or NULL if there is none yet. */
+static const char *skip_header(const char *answer)
+{
+    for (const char *at = answer; (at = strchr(at, '\n'));) {
+        at += at[1] == '\r' ? 2 : 1;
+        if (*at == '\n')
+            return at + 1;
+    }
+    return NULL;
+}
+
 /* The proxy's own words are not shown, since they may repeat the request. */
 int proxy_take_answer(const char *answer, struct buf *why)
 {
-    const char *code = answer + strcspn(answer, " \n");
     const bool is_long = strlen(answer) > ANSWER_MAX;
     long status;
 
-    if (!strchr(answer, '\n') && !is_long)
+    while (answer && status_of(answer) / 100 == 1) /* the final answer follows (RFC 9110, 15.2) */
+        answer = skip_header(answer);
+    if (!is_long && (!answer || !strchr(answer, '\n')))
         return QE_AGAIN;
-    if (is_long || strncmp(answer, "HTTP/1.", strlen("HTTP/1.")) != 0 || *code != ' ' ||
-        strspn(code + 1, DIGITS) != 3) {
+    status = is_long ? -1 : status_of(answer);
+    if (status < 0) {
         buf_printf(why, "its answer is not that of an HTTP proxy");
         return QE_IO;
     }
-    status = strtol(code, NULL, 10);
     if (status / 100 != 2) {
         buf_printf(why, "%s (status %ld)", meaning_of(status), status);
         return QE_IO;
     }
-    return strstr(answer, "\n\r\n") || strstr(answer, "\n\n") ? 0 : QE_AGAIN;
+    return skip_header(answer) ? 0 : QE_AGAIN;
 }
