@@ -74,7 +74,7 @@ subprocess.run(["nano", "--ignorercfiles", "--locking", sys.argv[1]],
             *(e["event"] + " " + e["path"] for e in j["events"])' <"$way.json")" "$(printf '%s\n' "${expected[@]}")"
         same "lines by $way" "$(by "$way" log --saves -p --since "$began" | grep '^[-+][^-+]' | tac)" "$(seq -f +line%g 0 $((n - 1)))"
     done
-    mapfile -t undo < <(saves --since "$began" | sed -n 's/^  to undo it, roll back to //p' | tac)
+    mapfile -t undo < <(saves --since "$began" | sed -n 's/^  to undo it.*, roll back to //p' | tac)
     for way in "${ways[@]}"; do same "revisions by $way" "$(json 'j["undo_revision"]' <"$way.json" | xargs)" "${undo[*]}"; done
     for n in "${!expected[@]}"; do
         by "${ways[RANDOM % 3]}" rollback "${undo[n]}" 2>warnings
@@ -110,13 +110,13 @@ subprocess.run(["nano", "--ignorercfiles", "--locking", sys.argv[1]],
   it has left everything unchanged
     attrib   $T/conf/a
 revision $((began + 3)) chmod
-  to undo it, roll back to $((began + 2))
+  to undo it and all later changes, roll back to $((began + 2))
     attrib   $T/conf/c
 revision $((began + 2)) mv
-  to undo it, roll back to $((began + 1))
+  to undo it and all later changes, roll back to $((began + 1))
     rename   $T/conf/b -> $T/conf/d
 revision $((began + 1)) quorumfs  (txn)
-  to undo it, roll back to $began
+  to undo it and all later changes, roll back to $began
     # why
     put      $T/conf/.x.swp"
 }
@@ -131,6 +131,21 @@ os.rename(f.name, sys.argv[1])' "$D/a" "$M2/$T/conf/b"
     saves -n 1 | grep -x "  to undo it and what others changed meanwhile, roll back to $began"
     same 'revision before the outer one' "$(saves -n 1 --json | json 'j["undo_revision"]')" "$began"
     same 'its files' "$(saves -n 1 -p | grep '^+++')" "+++ b/$T/conf/a"
+}
+
+@test "a save names each user who had a part in it" {
+    local way
+    chmod 777 "$D"
+    began=$(revision)
+    setpriv --reuid 65534 --regid 65534 --clear-groups sh -c 'echo evil >"$0" && echo more >>"$0"' "$D/new"
+    mv "$D/new" "$D/a"
+    for way in mount socket token; do
+        same "other users by $way" "$(by "$way" log --saves --since "$began" | grep -o '^  and by [a-z ]*nobody on')" '  and by nobody on'
+        same "JSON by $way" "$(by "$way" log --saves --since "$began" --json |
+            json 'j["writer"]["uid"], *(w["uid"] for w in j["other_writers"])')" '0 65534'
+    done
+    save_by_sed "$D/b" new
+    same 'others beside one user' "$(saves -n 1 --json | json 'j["other_writers"]')" '[]'
 }
 
 @test "--since inside a save shows all of it, and rollback warns there" {
