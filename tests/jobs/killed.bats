@@ -192,6 +192,41 @@ kill_in_fsync() {
     file_is 1 "$T" 0123456789
 }
 
+has_more_resets() { (($(grep -c 'made anew' "$M2.log") > $1)); }
+
+@test "what it writes before it learns that is not stored alone, and its close fails" {
+    local resets
+    resets=$(grep -c 'made anew' "$M2.log") || true
+    kill_in_fsync A
+    B write 3 CD || same 'error of the write' "$SAID" ETIMEDOUT
+    actor_send B close 3
+    wait_until 60 has_more_resets "$resets"
+    plug 2
+    actor_end B ETIMEDOUT
+    wait_until 60 caught_up 2
+    everywhere "$T" 0123456789
+}
+
+@test "its close fails too if an earlier fsync is stored, and its own write has ended with the opener" {
+    write_on 2 "$T" 0123456789
+    actor_start A setsid
+    A open 3 "$M2/$T" w
+    A write 3 AB
+    actor_fork A B
+    actor_fork A C
+    member_pause 1
+    actor_send C fsync 3
+    becomes 'commands on their way' 1 commands_waiting 2
+    actor_signal C KILL
+    B write 3 CD
+    actor_signal A KILL
+    actor_send B close 3
+    waits "${ACTOR_PID[B]}"
+    member_resume 1
+    actor_end B EIO
+    everywhere "$T" AB23456789
+}
+
 @test "the opener's writes stay if its child is killed in an fsync" {
     kill_in_fsync B
     A write 3 CD

@@ -4,6 +4,7 @@
  *   - an fsync or close that finds the edits already sent by another thread;
  *   - a commit behind one that its writer has not asked for, or that may meet a conflict, since it
  *     must not take effect if that one fails;
+ *   - for the same reason, one that would outlive the opener, behind an fsync that would not;
  *   - a commit of a file in leases/NAME/keys, since the earlier one may create the file again.
  *
  * The earlier commit may be that of a close, which can take far longer than `timeout`. Only another

@@ -373,6 +373,7 @@ void draft_send(struct handle *h, const struct draft_commit *k, struct edits *ou
     h->draft.in_flight++;
     h->draft.unasked += k->is_unasked;
     h->draft.may_conflict += k->may_conflict;
+    h->draft.need_caller += k->needs_caller;
     h->draft.whole_in_flight += k->is_whole;
     h->draft.rights.are_sent = true;
     take_edits(h, out);
@@ -399,6 +400,7 @@ void draft_settled(struct handle *h, struct draft_commit *k)
     d->in_flight--;
     d->unasked -= k->is_unasked;
     d->may_conflict -= k->may_conflict;
+    d->need_caller -= k->needs_caller;
     d->whole_in_flight -= k->is_whole;
     if (d->rights.are_sent)
         d->rights = (struct rights){0};

@@ -32,6 +32,7 @@ struct draft_commit {
     bool is_whole;
     bool is_unasked;   /* it holds up the next commit, as when its writer does not wait for it */
     bool may_conflict; /* the store may cancel it: commit/conflict.h */
+    bool needs_caller; /* it is dropped if its caller, a thread of the opener, is killed */
     struct sent_edits sent;
 };
 
@@ -61,11 +62,11 @@ struct draft {
 
     /* Commits on their way. */
     size_t in_flight;
-    size_t whole_in_flight, unasked; /* of these */
-    size_t may_conflict;             /* likewise */
-    struct sent_edits *sent;         /* borrowed from those that keep their edits; oldest first */
-    bool cuts;                       /* they, or the edits, may have a truncation */
-    bool has_pages;                  /* they, or the edits, have pages of a shared mapping */
+    size_t whole_in_flight, unasked;  /* of these */
+    size_t may_conflict, need_caller; /* likewise */
+    struct sent_edits *sent;          /* borrowed from those that keep their edits; oldest first */
+    bool cuts;                        /* they, or the edits, may have a truncation */
+    bool has_pages;                   /* they, or the edits, have pages of a shared mapping */
     bool is_in_pages; /* it is for writing only, and a mapping has read these or the edits */
 };
 
