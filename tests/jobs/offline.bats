@@ -265,6 +265,48 @@ said_offline() { [ "$(grep -c 'has lost the majority' "$M1.log")" -gt "$1" ]; }
     for n in 1 r; do grep "$TIMED_OUT" "$S/out$n"; done
 }
 
+@test "stale: a job that has read without a lock reads nothing once it has one" {
+    use 4s --offline-reads stale --timeout 2s
+    actor_start A setsid
+    A open 3 "$M1/$T/lock" wc
+    A fsync 3
+    become_stale
+    A get "$M1/$T/a.conf"
+    if A flock 3 x; then fail "a lock was granted without a majority"; fi
+    A get "$M1/$T/a.conf"
+    regain_majority
+    wait_until 60 A flock 3 x
+    become_stale
+    A fails ETIMEDOUT get "$M1/$T/a.conf"
+    regain_majority
+}
+
+stale_reads_a_second() {
+    within 60 python3 -I -c 'import sys, time
+n, end = 0, time.monotonic() + 2
+while time.monotonic() < end:
+    open(sys.argv[1], "rb").close()
+    n += 1
+print(n // 2)' "$M1/$T/a.conf"
+}
+
+# bats test_tags=timed
+@test "stale: the locks of others do not slow reads" {
+    local alone beside i
+    use 60s --offline-reads stale --timeout 2s
+    become_stale
+    alone=$(stale_reads_a_second)
+    regain_majority
+    actor_start A setsid
+    A open 3 "$M1/$T/locks" wc
+    for ((i = 0; i < 900; i++)); do A lock 3 w $((2 * i)) 1; done
+    become_stale
+    beside=$(stale_reads_a_second)
+    regain_majority
+    echo "# $alone reads a second, and $beside beside 900 locks" >&3
+    ((beside * 2 > alone))
+}
+
 @test "stale: a program that steps down by closing its lock reads again" {
     local kind
     use 4s --offline-reads stale --timeout 2s
