@@ -127,6 +127,7 @@ void forward_aim(struct replica *r);                    /* looks who leads; afte
 void forward_again(struct replica *r);                  /* everything unanswered is sent again, as after a change */
 void forward_pump(struct replica *r);
 void forward_tick(struct replica *r, int64_t now_ns);
+bool forward_is_relaying(struct replica *r, int64_t now_ns); /* a reader's large commands may still be on their way */
 void forward_up(struct replica *r, uint32_t member);    /* our connection to it can be used again */
 bool forward_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m); /* false: not ours */
 

@@ -118,6 +118,11 @@ void relay_closed(struct relay *n, struct relay_link *link)
     }
 }
 
+void relay_excuse_parent(struct relay *n)
+{
+    n->parent.judged_ms = relay__now_ms();
+}
+
 /* A process that did not run has messages to read first. That time is nobody's silence. */
 static void excuse(struct relay *n, int64_t ms, int64_t now_ms)
 {

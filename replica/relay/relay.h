@@ -290,6 +290,7 @@ void relay_ask(struct relay *n, uint64_t id);
 bool relay_mail_up(struct relay *n, const Qfs__Mail *mail, const void *payload, size_t len);
 void relay_go_astray(struct relay *n);                 /* the state differs from news.point */
 void relay_copy_failed(struct relay *n);               /* another member may do better */
+void relay_excuse_parent(struct relay *n);             /* delays up to now are not its fault */
 void relay_installed(struct relay *n, uint64_t index); /* the store is at that index now */
 
 #endif

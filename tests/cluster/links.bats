@@ -214,3 +214,53 @@ all_is_still_held() {
     copy_to "$S/large/0" 1 large/0 || true # it takes longer than `timeout`
     all_is_still_held 1 3
 }
+
+# ---- A slow way behind a reader's first connection ----
+
+bytes_to() { tc -n "$(netns_name sw)" -s qdisc show dev "port$1" | awk '$1 == "Sent" {print $2}'; }
+has_got() { (($(bytes_to "$1") > $2)); }
+feeder() { said_by r4 parent; }
+store_on() { within 60 cp "$S/value" "$QFS_ROOT/m$1/$T/$1"; } # its close waits for close-timeout
+
+# Member 1 leads, so the reader chooses another one.
+feed_by_follower() {
+    on r4 restart HUP --close-timeout 2m
+    wait_until 60 caught_up r4
+    [ "$(feeder)" != 1 ] || { hand_over 2 && wait_all_follow; }
+    LEAD=$(leader) FEEDER=$(feeder)
+}
+
+# bats test_tags=timed
+@test "a reader sends a large write once, and keeps its member, if the way from there is slow" {
+    feed_by_follower
+    head -c 1000000 /dev/urandom >"$S/value"
+    throttle "$LEAD" 1mbit
+    store_on r4
+    write_on "$FEEDER" "$T/next" x
+    echo "# $(bytes_to "$LEAD") bytes went to the leader" >&3
+    (($(bytes_to "$LEAD") < 1500000))
+    same member "$(feeder)" "$FEEDER"
+    has_copy "$S/value" "$LEAD" r4
+}
+
+# The reader would wait for 30 s if its member did not tell it.
+# bats test_tags=timed
+@test "it soon repeats a large write for which its member had no room" {
+    local writers=() began
+    feed_by_follower
+    on "$FEEDER" restart HUP --close-timeout 2m
+    wait_until 60 caught_up r4
+    head -c 3000000 /dev/urandom >"$S/value"
+    throttle "$LEAD" 1mbit
+    store_on "$(feeder)" 3>&- &
+    writers+=($!)
+    wait_until 30 has_got "$LEAD" 100000
+    store_on r4 3>&- &
+    writers+=($!)
+    wait_until 30 has_got "$LEAD" 300000
+    throttle "$LEAD"
+    began=$SECONDS
+    wait "${writers[0]}"
+    wait "${writers[1]}"
+    ((SECONDS - began < 15))
+}
