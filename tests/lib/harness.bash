@@ -373,8 +373,7 @@ log_check() {
     done
     for log in "$QFS_ROOT"/sanitizer*; do
         [ -e "$log" ] || continue
-        # A daemon that is killed during its leak check leaves only these lines, which report no fault.
-        ! grep -aEv '^==[0-9]+==(Unable to get registers from thread|Running thread [0-9]+ was not suspended)' "$log" >&2 || rc=1
+        fail "a sanitizer has reported in $log: $(cat "$log")" || rc=1 # it is empty if the disk is full
         rm -f "$log"
     done
     return $rc
