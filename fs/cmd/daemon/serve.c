@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "fs/mount/host/handover.h"
+#include "fs/mount/host/proc.h"
 #include "fs/service/request/request.h"
 #include "fs/service/request/socket.h"
 #include "fs/etcd/server.h"
@@ -112,9 +113,15 @@ static void stop(struct server *server)
 static void wait_for_end(struct server *server)
 {
     struct pollfd fds[] = {{server->signals, POLLIN, 0}, {server->fatal, POLLIN, 0}};
+    struct signalfd_siginfo info;
+    char sender[16];
 
     while (poll(fds, 2, -1) < 0 && errno == EINTR)
         ;
+    if (read(server->signals, &info, sizeof info) == sizeof info) {
+        proc_comm((pid_t)info.ssi_pid, sender);
+        member_log_signal("serve", &info, sender);
+    }
     if (eventfd_read(server->fatal,
                      &(eventfd_t){0})) /* the read comes behind the reason's writes */
         return;
