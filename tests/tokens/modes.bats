@@ -34,7 +34,7 @@ once() { quorumfs follow --once --state state "$tree" "$@"; }
     invite --only "$T/nginx"
     start_stranger follow "$T/nginx" live --plain --state state --mode 644 --line line
     rollout_says '1 runs it'
-    mkdir src
+    mkdir src && touch src/conf
     mkdir -m 700 src/keys
     quorumfs publish src "$tree" --wait 2>said
     quorumfs rollout "$tree" >>said
