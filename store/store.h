@@ -562,6 +562,7 @@ struct store_glance {
     int64_t n_files, n_dirs, n_symlinks; /* n_dirs: with the root */
     int64_t session_ttl_ns;              /* the setting */
     int64_t n_leases, n_locks;           /* n_locks: held ones */
+    int64_t top_uid, top_leases;         /* who has the most leases besides root, and how many */
     int64_t level;                       /* what commands do: STORE_LEVEL */
     int64_t closed;                      /* 1: members speak TLS, and come by invitation */
     int64_t keys;                        /* 1: etcd's keys are on */

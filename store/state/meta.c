@@ -150,7 +150,10 @@ void glance_publish(struct store *s)
 {
     struct store_glance_atomics *g = &s->glance;
     const struct state *st = &s->st;
+    uint32_t top_uid;
 
+    atomic_store_explicit(&g->top_leases, owner_most_leases(s, &top_uid), memory_order_relaxed);
+    atomic_store_explicit(&g->top_uid, top_uid, memory_order_relaxed);
     atomic_store_explicit(&g->live_bytes, st->live_bytes, memory_order_relaxed);
     atomic_store_explicit(&g->quota, st->quota, memory_order_relaxed);
     atomic_store_explicit(&g->max_value, st->max_value, memory_order_relaxed);
@@ -190,6 +193,8 @@ void store_glance(const struct store *s, struct store_glance *out)
     out->n_dirs = atomic_load_explicit(&g->n_dirs, memory_order_relaxed);
     out->n_symlinks = atomic_load_explicit(&g->n_symlinks, memory_order_relaxed);
     out->n_leases = atomic_load_explicit(&g->n_leases, memory_order_relaxed);
+    out->top_uid = atomic_load_explicit(&g->top_uid, memory_order_relaxed);
+    out->top_leases = atomic_load_explicit(&g->top_leases, memory_order_relaxed);
     out->n_readers = atomic_load_explicit(&g->n_readers, memory_order_relaxed);
     out->written = atomic_load_explicit(&g->written, memory_order_relaxed);
     out->has_sums = atomic_load_explicit(&g->has_sums, memory_order_relaxed);

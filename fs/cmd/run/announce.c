@@ -31,7 +31,7 @@ struct announcement {
     int done;    /* an eventfd that ends the watcher */
 };
 
-/* The functions below return 0 or an errno. */
+/* The functions below return 0, an errno or MOUNT_NO_LEASE. */
 
 static int make_directories(struct announcement *a)
 {
@@ -76,8 +76,8 @@ static int announce(struct announcement *a)
     int error = make_directories(a);
 
     memset(a->lease + strlen(a->lease) - 6, 'X', 6);
-    if (!error && !mkdtemp(a->lease))
-        error = errno;
+    if (!error)
+        error = mount_make_lease(c, a->lease);
     if (!error) {
         cleanup_note(CLEANUP_CONTROL, a->lease);
         error = mount_write(c, a->lease, "ttl", client_format(c, "%" PRId64 "ms", a->ttl_ns / MS));
@@ -152,7 +152,7 @@ static void *watch_file(void *data)
         const bool fails = error && error != EEXIST;
 
         if (fails && !warned)
-            client_warn("\"%s\" is not announced for now: %s", a->path, client_strerror(error));
+            client_warn("\"%s\" is not announced for now: %s", a->path, mount_strerror(error));
         else if (!error || (!fails && warned))
             client_warn("\"%s\" is announced again", a->path);
         warned = fails;
@@ -201,8 +201,7 @@ static int announce_on_mount(struct client *c)
     a.lease = client_format(c, "%s/leases/service-XXXXXX", mount_control(c));
     error = announce(&a);
     if (error)
-        return client_fail(c, "\"%s\" cannot be announced: %s", c->words[0],
-                           client_strerror(error));
+        return client_fail(c, "\"%s\" cannot be announced: %s", c->words[0], mount_strerror(error));
     return child_run(c, a.alive, false, keep, &a);
 }
 

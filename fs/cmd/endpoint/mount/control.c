@@ -1,6 +1,8 @@
 #include "fs/cmd/endpoint/mount/control.h"
 
 #include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "fs/cmd/base/path.h"
@@ -26,4 +28,17 @@ const char *mount_read(struct client *c, const char *dir, const char *name)
 int mount_write(struct client *c, const char *dir, const char *name, const char *line)
 {
     return endpoint_write(c, below_control(c, dir, name), line);
+}
+
+int mount_make_lease(struct client *c, char *template)
+{
+    const int error = mkdtemp(template) ? 0 : errno;
+    const char *why = error == ENOSPC ? endpoint_read(c, "why") : NULL;
+
+    return why && !strcmp(why, "leases: " STORE_NO_LEASE) ? MOUNT_NO_LEASE : error;
+}
+
+const char *mount_strerror(int error)
+{
+    return error == MOUNT_NO_LEASE ? STORE_NO_LEASE : client_strerror(error);
 }

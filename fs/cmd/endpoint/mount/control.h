@@ -10,4 +10,10 @@ const char *mount_control(const struct client *c); /* the path of .quorum */
 const char *mount_read(struct client *c, const char *dir, const char *name);
 int mount_write(struct client *c, const char *dir, const char *name, const char *line);
 
+enum { MOUNT_NO_LEASE = -1 }; /* an error beside those of errno: the leases are used up */
+
+/* Creates a lease as mkdtemp(3) creates a directory. Returns 0 or an error. */
+int mount_make_lease(struct client *c, char *template);
+const char *mount_strerror(int error); /* as client_strerror */
+
 #endif

@@ -32,16 +32,16 @@ bool mount_note_lease(struct update *u, const struct side_entry *e)
     return true;
 }
 
-/* The static functions return 0 or an errno. */
+/* The static functions return 0, an errno or MOUNT_NO_LEASE. */
 static int attach_new_lease(struct update *u, int fd, int64_t ttl_ns)
 {
     struct client *c = u->c;
     char *dir = client_format(c, "%s/leases/" SERVED_TTL_LEASE "XXXXXX", mount_control(c));
     const char *name = strrchr(dir, '/') + 1;
-    int error;
+    int error = mount_make_lease(c, dir);
 
-    if (!mkdtemp(dir))
-        return errno;
+    if (error)
+        return error;
     u->txn->new_lease = dir;
     error = mount_write(c, dir, "ttl", client_format(c, "%" PRId64 "ms", ttl_ns / MS));
     if (error)
@@ -84,6 +84,8 @@ int mount_put(struct update *u, const struct update_value *value)
 
     if (!error)
         error = write_file(u, &e, value);
+    if (error == MOUNT_NO_LEASE)
+        return client_fail(u->c, "nothing was changed: %s", mount_strerror(error));
     return error ? update_fail(u, "write", u->path, error) : 0;
 }
 
