@@ -222,11 +222,14 @@ has_got() { (($(bytes_to "$1") > $2)); }
 feeder() { said_by r4 parent; }
 store_on() { within 60 cp "$S/value" "$QFS_ROOT/m$1/$T/$1"; } # its close waits for close-timeout
 
-# Member 1 leads, so the reader chooses another one.
+# Sets LEAD, and FEEDER to another member, which feeds the reader.
 feed_by_follower() {
     on r4 restart HUP --close-timeout 2m
     wait_until 60 caught_up r4
-    [ "$(feeder)" != 1 ] || { hand_over 2 && wait_all_follow; }
+    if [ "$(feeder)" = 1 ]; then
+        hand_over 2
+        wait_all_follow
+    fi
     LEAD=$(leader) FEEDER=$(feeder)
 }
 

@@ -153,7 +153,7 @@ teardown() {
     same value "$(with '<&- 2>&-' get closed/f)" value
     fails_with 'Bad file descriptor' with '>&-' get closed/f
     fails_with 'Bad file descriptor' with '<&-' put closed/f
-    fails_with /dev/stdin at 1 sh -c 'exec "$0" get closed/f --token-file /dev/stdin <&-' "$QUORUMFS"
+    fails_with /dev/stdin at 1 sh -c "exec '$QUORUMFS' get closed/f --token-file /dev/stdin <&-"
     same value "$(with '' get closed/f)" value
 }
 

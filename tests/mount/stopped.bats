@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # The log says what has stopped a daemon.
-# shellcheck disable=SC2153,SC2154
+# shellcheck disable=SC2034,SC2153,SC2154
 load ../lib/harness
 load ../lib/cluster
 load ../lib/api
