@@ -12,6 +12,8 @@ fs/cmd/follow/follow.c: static volatile sig_atomic_t wake_fd =
 fs/cmd/follow/hangup.c: static bool is_caught;
 fs/cmd/follow/hangup.c: static volatile sig_atomic_t has_come;
 fs/cmd/migrate/migrate.c: static volatile sig_atomic_t stop;
+the children of the process
+fs/cmd/follow/hook.c: static struct stray *strays;
 made of the table of settings, once
 fs/common/settings/opts.c: static const char *names[N_ROWS + 1];
 these threads may outlive their mount

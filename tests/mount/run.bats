@@ -63,21 +63,66 @@ job_ends_with() {
     job_ends_with 0
 }
 
+has_waiters() { [ "$(fact "$lock${2:-}" waiters)" = "$1" ]; }
+
+@test "lock and lock --limit exclude each other, and neither starves the other" {
+    local first second
+    background lock "$name" --limit 2 --value v -- "${waits_for_end[@]}"
+    wait_until 10 test -s begun
+    ends_with 75 'held by another' quorumfs lock "$name" --timeout 0 -- touch ran
+    ends_with 75 'held by another' quorumfs lock "$name" --timeout 100ms -- touch ran
+    same values "$(cat "$lock")/$(cat "$lock.1")" /v
+    quorumfs lock "$name" -- sh -c 'echo alone >>order; until [ -e next ]; do sleep 0.05; done' &
+    first=$!
+    wait_until 10 has_waiters 1
+    ends_with 75 'held by another' quorumfs lock "$name" --limit 2 --timeout 0 -- touch ran
+    quorumfs lock "$name" --limit 2 -- sh -c 'echo limited >>order' &
+    second=$!
+    wait_until 10 has_waiters 2
+    touch end
+    job_ends_with 0
+    wait_until 10 test -s order
+    ends_with 75 'held by another' quorumfs lock "$name" --limit 2 --timeout 100ms -- touch ran
+    holds order 'alone\n'
+    touch next
+    wait "$first"
+    wait "$second"
+    holds order 'alone\nlimited\n'
+    absent ran
+    for _ in {1..10}; do
+        quorumfs lock "$name" --timeout 0 -- true
+        quorumfs lock "$name" --limit 1 --timeout 0 -- true
+    done
+}
+
+@test "lock --limit waits over a restart for a holder without a limit, and then excludes one" {
+    local holder
+    quorumfs lock "$name" -- sh -c 'touch held; exec sleep 600' 2>/dev/null &
+    holder=$!
+    wait_until 10 test -e held
+    background lock "$name" --limit 2 -- "${waits_for_end[@]}"
+    wait_until 10 has_waiters 1
+    daemon_kill
+    wait "$holder" || true
+    daemon_start
+    wait_until 30 test -s "$S/begun"
+    is_held
+    daemon_kill
+    job_ends_with 1
+    daemon_start
+}
+
 is_held() { ends_with 75 'held by another' quorumfs lock --mount "$MNT" "$name" --timeout 0 -- true; }
 
-@test "the lock is held until the last descendant has ended, also after kill -9 and a change of user" {
-    local signal
-    for signal in TERM KILL; do
-        rm -f begun end
-        background lock --mount "$MNT" "$name" -- python3 -c 'import subprocess, sys; subprocess.run(sys.argv[1:])' \
-            setpriv --reuid 4321 "${waits_for_end[@]}"
-        wait_until 10 test -s begun
-        kill -"$signal" "$job"
-        job_ends_with $((128 + $(kill -l "$signal")))
-        is_held
-        touch end
-        quorumfs lock --mount "$MNT" "$name" -- test ! -e "/proc/$(cat begun)"
-    done
+@test "the lock is held until the last descendant has ended, also after a change of user" {
+    background lock --mount "$MNT" "$name" -- python3 -c 'import subprocess, sys; subprocess.run(sys.argv[1:])' \
+        setpriv --reuid 4321 "${waits_for_end[@]}"
+    wait_until 10 test -s begun
+    kill -TERM "$job"
+    job_ends_with 143
+    is_held
+    touch end
+    quorumfs lock --mount "$MNT" "$name" -- test ! -e "/proc/$(cat begun)"
     rm end
     same "a command that goes into the background" \
         "$(quorumfs lock --mount "$MNT" "$name" -- sh -c '"$@" >/dev/null 2>&1 & echo left' - "${waits_for_end[@]}" 2>&1)" left

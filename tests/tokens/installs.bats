@@ -66,15 +66,15 @@ plain() { quorumfs follow --plain --once --state state "$tree" "$@"; }
     holds seen '1\n'
 }
 
-# strace holds the new process before it has asked to die with its parent. It lets go when it is killed.
+# strace holds the new process before it has looked whether its parent lives. It lets go when it is killed.
 # bats test_tags=slow
 @test "the reload of a follower that has just been killed does not begin" {
     local tracer hook
     strace -fo trace -e prctl -e inject=prctl:delay_enter=600s \
         "$QUORUMFS" follow --plain --once --state state "$tree" etc --reload "touch $S/reloaded" 3>&- &
     tracer=$!
-    wait_until 60 grep PDEATHSIG trace
-    hook=$(awk '/PDEATHSIG/ { print $1 }' trace)
+    wait_until 60 grep prctl trace
+    hook=$(awk '/prctl/ { print $1; exit }' trace)
     kill -9 "$(pgrep -P "$tracer")"
     wait_until 60 grep 'killed by SIGKILL' trace
     kill -9 "$tracer"

@@ -1,10 +1,9 @@
-/* The COMMAND of lock and announce. There are three processes:
+/* A user's COMMAND. There are three processes:
  *
- * - The wrapper is the one that the user has started. It passes signals on, and ends when and as
- *   COMMAND ends.
- * - The keeper is its child. It holds the lock or the lease, adopts what COMMAND leaves behind,
- *   and stays until all of that has ended.
- * - COMMAND is the keeper's child. All three are in one process group, so it can use the terminal.
+ * - The wrapper is the one that the user has started.
+ * - The keeper is its child. It adopts what COMMAND leaves behind, so it can end all of that, even
+ *   after the wrapper was killed. It stays as long as a process that it could not end.
+ * - COMMAND is the keeper's child.
  */
 #ifndef QFS_FS_CMD_BASE_CHILD_H
 #define QFS_FS_CMD_BASE_CHILD_H
@@ -13,16 +12,35 @@
 #include <sys/types.h>
 
 #include "fs/cmd/base/client.h"
+#include "fs/cmd/base/processes.h"
 
 #define CHILD_KEEPER_NAME "qfs-keeper"
 
+enum { CHILD_HELD_MAX = 2, CHILD_SURVIVES = -1 };
+
+/* Fails with status 127 if c->run is no program. */
+int child_check(struct client *c);
+/* Replaces this process, or ends it with status 126 or 127. */
+_Noreturn void child_exec(char *const argv[]);
+
+/* ---- lock and announce ----
+ *
+ * The wrapper passes signals on, and ends when and as COMMAND ends. The keeper holds the lock or
+ * the lease until all descendants have ended. All are in one process group, so that COMMAND can use
+ * the terminal. */
+
 /* What the keeper knows of COMMAND. */
 struct child {
-    pid_t pid;    /* 0: it has ended */
-    int status;   /* as waitpid(2) tells it, when it has ended */
-    bool guarded; /* it is killed when the wrapper is */
-    int signals;  /* a signalfd */
-    int wrapper;  /* a socket; -1: the wrapper has ended */
+    pid_t pid;  /* 0: it has ended */
+    int status; /* as waitpid(2) tells it, when it has ended */
+    /* Between SIGTERM and SIGKILL. CHILD_SURVIVES: it is not ended when the wrapper is killed. */
+    int64_t grace_ns;
+    int signals;       /* a signalfd */
+    int wrapper;       /* a socket; -1: it is closed */
+    bool is_abandoned; /* the wrapper was killed, or asks for the end */
+    bool is_released;  /* the wrapper lets the descendants live on */
+    bool is_ended;     /* child_end has run */
+    char survivors[ENDING_TEXT_SIZE];
     /* While this is set, child_wait does not let the wrapper end with the status of COMMAND. */
     bool withholds_status;
     /* For each signal: when the keeper got it, and until when COMMAND is taken to have it. */
@@ -34,19 +52,36 @@ struct child {
 typedef int (*child_keep_cb)(struct child *child, void *data);
 
 /* Runs c->run, and returns its exit status. If it dies of a signal, so does this process. The
- * descriptor `held` is closed here, and stays open in the keeper and in COMMAND. If the program
- * cannot be run, the status is 126 or 127. */
-int child_run(struct client *c, int held, bool guarded, child_keep_cb keep, void *data);
-/* Runs c->run without a keeper, and waits for it. `variables` are NAME=VALUE for its environment,
- * and then NULL. It is killed when this process ends. Returns its status as a shell gives it, or -1
- * with errno. */
-int child_run_plain(struct client *c, char *const *variables);
-/* Fails with status 127 if there is no such program. */
-int child_check(struct client *c);
-
+ * descriptors `held` may be -1. They are closed here, and stay open in the keeper and in COMMAND.
+ */
+int child_run(struct client *c, const int held[CHILD_HELD_MAX], int64_t grace_ns,
+              child_keep_cb keep, void *data);
 /* True: COMMAND and all its descendants have ended. False: the time is over. */
 bool child_wait(struct child *child, int64_t ns);
-/* Ends them all: with SIGTERM, and after `grace_ns` with SIGKILL. */
-void child_end(struct child *child, int64_t grace_ns);
+/* Ends them all. False: some are left, and have been named. */
+bool child_end(struct child *child);
+
+/* ---- watch and follow ----
+ *
+ * The wrapper runs one COMMAND after the other. The keeper stands for it as their parent: a signal
+ * to the keeper reaches the wrapper. */
+
+struct child_job {
+    pid_t keeper;
+    int fd;     /* is readable when COMMAND has ended */
+    int status; /* from child_finish, as waitpid(2) tells it */
+    /* From child_finish: a sentence about the processes that could not be ended, or "". Unless it
+     * is empty, the caller has to reap the keeper, which ends after them. */
+    char survivors[ENDING_TEXT_SIZE];
+};
+
+/* Runs in the new process, and does not return. */
+typedef void (*child_become_cb)(void *data);
+
+/* 0 or an errno. */
+int child_start(struct client *c, child_become_cb become, void *data, struct child_job *job);
+/* With `ends` it ends COMMAND and all its descendants. Without, it waits for COMMAND, and what that
+ * has started lives on. */
+void child_finish(struct child_job *job, bool ends);
 
 #endif

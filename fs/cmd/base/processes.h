@@ -6,12 +6,15 @@
 #include <dirent.h>
 #include <limits.h>
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/types.h>
+
+enum { PROCESS_NAME_SIZE = 16 };
 
 struct process {
     pid_t pid, parent;
     unsigned long long started; /* tells it from a later process with the same pid */
-    char name[16];
+    char name[PROCESS_NAME_SIZE];
 };
 
 /* Start with {0}, and call processes_next until it returns false. */
@@ -40,5 +43,27 @@ bool process_next_file(struct file_scan *scan);
 /* These return a descriptor, or -1 with errno. */
 int process_open_memfd(pid_t pid, const char *name, int flags);
 int process_dup(pid_t pid, int fd); /* needs Linux 5.6 */
+
+/* ---- The one way in which we end a user's command. These calls wait for no process. ---- */
+
+enum { ENDING_TEXT_SIZE = 128 };
+
+struct pid_list {
+    pid_t *pids; /* owned */
+    size_t n, cap;
+};
+
+void pid_list_add(struct pid_list *list, pid_t pid);
+/* Adds the descendants of this process. It never waits for one of them. */
+void pid_list_add_descendants(struct pid_list *list);
+
+/* Adds the processes of the command that have not ended yet. */
+typedef void (*ending_find_cb)(void *data, struct pid_list *list);
+
+/* Sends SIGTERM to the processes that `find` lists, and SIGKILL to those that it lists after
+ * `grace_ns`. So what a trap starts gets no SIGTERM. Returns true if none is left. Otherwise it has
+ * named each on stderr, and `survivors` is a sentence that names the first one. */
+bool ending_run(ending_find_cb find, void *data, int64_t grace_ns,
+                char survivors[ENDING_TEXT_SIZE]);
 
 #endif

@@ -18,12 +18,15 @@ enum { SHOW_TIME_SIZE = 64 };
 void show_name(const char *prefix, const char *name, const char *suffix);
 /* The same for any bytes. No bytes are shown as two quotes. */
 void show_word(const char *bytes, size_t len);
-/* The name as it can be pasted into a shell. The caller frees it. */
+/* The name as it can be pasted into any POSIX shell, without control characters. The caller
+ * frees it. */
 char *show_for_shell(const char *name);
 /* Prints a line of a content, with escapes for what a terminal would obey. */
 void show_line(const char *line, size_t len);
 /* The text as one line, with the same escapes. The caller frees it. */
 char *show_escaped(const char *text);
+/* The same with each backslash doubled, so that no two texts give the same line. */
+char *show_reversibly(const char *text);
 /* Shortens each token in the text to its prefix. */
 void show_hide_secrets(char *text);
 /* Whether the text has a token or a key in it. As the name of a file, others could read it. */

@@ -11,8 +11,9 @@ struct hook {
 };
 
 /* Runs it in `dir`, and passes its output on to stderr. If it takes too long, or this process gets
- * a signal that has a handler, its process group is killed. 0, or an exit status with a short
- * sentence that quotes the output. The command can read the names in `changed`. */
+ * a signal that has a handler, it is ended with all its descendants. While one of them survives,
+ * each hook for that revision or a later one fails. 0, or an exit status with a short sentence that
+ * quotes the output. The command can read the names in `changed`. */
 int hook_run(struct client *c, const struct hook *h, const char *dir, int64_t rev,
              const struct manifest *changed);
 /* Logs the command, or that there is none. */

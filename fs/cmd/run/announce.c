@@ -202,7 +202,7 @@ static int announce_on_mount(struct client *c)
     error = announce(&a);
     if (error)
         return client_fail(c, "\"%s\" cannot be announced: %s", c->words[0], mount_strerror(error));
-    return child_run(c, a.alive, false, keep, &a);
+    return child_run(c, (int[]){a.alive, -1}, CHILD_SURVIVES, keep, &a);
 }
 
 int client_announce(struct client *c)

@@ -1,7 +1,9 @@
 /* `quorumfs lock`. A process holds .quorum/locks/NAME while it has that file open for writing.
  *
  * With --limit N there are N places, the locks NAME.1 to NAME.N. A process holds NAME.queue while
- * it looks for a free place, so places are given in the order of arrival. */
+ * it looks for a free place, so places are given in the order of arrival. It takes NAME shared
+ * before its place, which excludes those without --limit. NAME is granted in the order of arrival
+ * too, so neither kind starves the other. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -46,8 +48,9 @@ struct lock {
     int64_t deadline_ns;
     int64_t session_ttl_ns, grace_ns;
     bool has_waited; /* a running member has had its request */
-    int fd;
-    int done; /* an eventfd that ends the watcher */
+    int fd;          /* of NAME, or of the place */
+    int shared;      /* of NAME beside a place; else -1 */
+    int done;        /* an eventfd that ends the watcher */
     _Atomic bool lost;
     _Atomic unsigned answers; /* how often the member has answered the watcher */
 };
@@ -91,6 +94,31 @@ static int open_lock(const struct lock *l, const char *suffix, bool waits)
     return fd;
 }
 
+/* Takes NAME shared, or makes sure that l->shared has it still. Returns 0 or an errno. */
+static int share_name(struct lock *l, bool waits)
+{
+    const char *path = client_format(l->c, "%s/locks/%s", mount_control(l->c), l->name);
+    int error;
+
+    do {
+        if (l->shared < 0)
+            l->shared = open(path, O_RDONLY | O_CLOEXEC);
+        error = l->shared < 0 || flock(l->shared, LOCK_SH | (waits && l->timeout_ns ? 0 : LOCK_NB))
+                    ? errno
+                    : 0;
+    } while (error == EINTR && !is_late(l));
+    return error == EINTR ? EAGAIN : error;
+}
+
+static void give_back(struct lock *l)
+{
+    if (l->fd >= 0)
+        close(l->fd);
+    if (l->shared >= 0)
+        close(l->shared);
+    l->fd = l->shared = -1;
+}
+
 static int open_free_place(const struct lock *l)
 {
     for (int64_t i = 1; i <= l->places; i++) {
@@ -124,15 +152,11 @@ static void await_release(const struct lock *l, int watch)
 }
 
 /* Without inotify a free place is found by the next look. */
-static int open_place(struct lock *l)
+static int await_place(const struct lock *l)
 {
-    const int queue = open_lock(l, ".queue", true);
-    int watch, fd, error;
+    const int watch = inotify_init1(IN_CLOEXEC);
+    int fd, error;
 
-    if (queue < 0)
-        return -1;
-    l->has_waited = true;
-    watch = inotify_init1(IN_CLOEXEC);
     (void)inotify_add_watch(watch, client_format(l->c, "%s/locks", mount_control(l->c)),
                             IN_CLOSE_WRITE);
     while ((fd = open_free_place(l)) < 0 && errno == EAGAIN && !is_late(l))
@@ -140,9 +164,41 @@ static int open_place(struct lock *l)
     error = errno;
     if (watch >= 0)
         close(watch);
-    close(queue);
     errno = error;
     return fd;
+}
+
+/* Takes NAME shared and a place, or neither. Returns 0 or an errno. ESTALE: NAME was lost during
+ * the wait for the place. */
+static int take_place(struct lock *l, bool waits)
+{
+    int error = share_name(l, waits);
+
+    if (!error) {
+        l->fd = waits ? await_place(l) : open_free_place(l);
+        error = l->fd < 0 ? errno : share_name(l, false);
+    }
+    if (error)
+        give_back(l);
+    return error;
+}
+
+/* Returns 0 or an errno. */
+static int take_in_turn(struct lock *l)
+{
+    const int fd = open_lock(l, l->places ? ".queue" : "", true);
+    int error;
+
+    if (fd < 0)
+        return errno;
+    if (!l->places) {
+        l->fd = fd;
+        return 0;
+    }
+    l->has_waited = true;
+    error = take_place(l, true);
+    close(fd);
+    return error;
 }
 
 /* A call that the member has got fails in other ways than one on a dead mount, or on none. */
@@ -155,15 +211,15 @@ static bool is_restart(struct lock *l, int error)
 }
 
 /* The request ends with the daemon, so it is made again when the next one runs. */
-static int open_over_restarts(struct lock *l)
+static int take_over_restarts(struct lock *l)
 {
     const size_t mark = client_mark(l->c);
 
     for (bool has_warned = false;; has_warned = true) {
-        const int fd = l->places ? open_place(l) : open_lock(l, "", true), error = errno;
+        const int error = take_in_turn(l);
 
-        if (fd >= 0 || !is_restart(l, error) || is_late(l))
-            return fd;
+        if (!error || !is_restart(l, error) || is_late(l))
+            return error;
         if (!has_warned)
             client_warn(
                 "the member has stopped or is cut off: the wait for the lock \"%s\" goes on",
@@ -198,19 +254,14 @@ static int take(struct lock *l)
     l->deadline_ns = clock_boottime_ns() + l->timeout_ns;
     if (l->timeout_ns > 0)
         set_alarm(l->timeout_ns);
-    l->fd = open_over_restarts(l);
-    error = errno;
+    error = take_over_restarts(l);
     if (l->timeout_ns > 0)
         set_alarm(0);
     progress_end(&progress);
     /* A busy queue does not mean that all places are taken. */
-    if (l->places && l->fd < 0 && error == EAGAIN) {
-        l->fd = open_free_place(l);
-        error = errno;
-    }
-    if (l->fd >= 0)
-        return 0;
-    return explain_failure(l, error);
+    if (l->places && error == EAGAIN)
+        error = take_place(l, false);
+    return error ? explain_failure(l, error) : 0;
 }
 
 /* If the lock was lost before the token was read, that is the token of the next holder. So the
@@ -240,17 +291,17 @@ static int prepare(struct lock *l)
 static void *watch_lock(void *data)
 {
     struct lock *l = data;
-    struct pollfd fds[] = {{l->fd, 0, 0}, {l->done, POLLIN, 0}};
+    struct pollfd fds[] = {{l->fd, 0, 0}, {l->shared, 0, 0}, {l->done, POLLIN, 0}};
 
-    while (!fds[1].revents) {
-        if (poll(fds, 2, TICK_MS) > 0 && fds[0].revents) {
+    while (!fds[2].revents) {
+        if (poll(fds, 3, TICK_MS) > 0 && (fds[0].revents || fds[1].revents)) {
             l->lost = true;
-            (void)poll(&fds[1], 1, TICK_MS);
+            (void)poll(&fds[2], 1, TICK_MS);
         }
         l->answers++;
     }
     /* A loss fails a close that waits, so it may be the very reason why the job has ended. */
-    if (poll(fds, 2, 0) > 0 && fds[0].revents)
+    if (poll(fds, 2, 0) > 0)
         l->lost = true;
     return NULL;
 }
@@ -286,14 +337,16 @@ static int keep(struct child *child, void *data)
     struct lock *l = data;
     pthread_t watcher = 0;
     const char *lost;
+    bool has_ended = true;
     int error;
 
     l->done = eventfd(0, EFD_CLOEXEC);
     error = l->done < 0 ? errno : pthread_create(&watcher, NULL, watch_lock, l);
     lost = error ? strerror(error) : hold(l, child);
     if (lost) {
-        client_warn("the lock \"%s\" is lost, so \"%s\" is ended: %s", l->name, l->c->run[0], lost);
-        child_end(child, l->grace_ns);
+        client_warn("the lock \"%s\" is lost, so \"%s\" has to end: %s", l->name, l->c->run[0],
+                    lost);
+        has_ended = child_end(child);
     }
     if (!error) {
         (void)eventfd_write(l->done, 1);
@@ -304,7 +357,8 @@ static int keep(struct child *child, void *data)
                     l->name, l->c->run[0]);
     if (l->done >= 0)
         close(l->done);
-    close(l->fd);
+    if (has_ended) /* a member that was only slow has the lock still */
+        give_back(l);
     return lost || l->lost ? OPTS_EXIT_FAILED : 0;
 }
 
@@ -335,7 +389,7 @@ static int find_lock(struct lock *l)
 
 int client_lock(struct client *c)
 {
-    struct lock l = {.c = c, .timeout_ns = -1, .grace_ns = SECOND, .fd = -1};
+    struct lock l = {.c = c, .timeout_ns = -1, .grace_ns = SECOND, .fd = -1, .shared = -1};
     struct watchdog watchdog;
     int status = client_number(c, CLIENT_LIMIT, PLACES_MAX, &l.places);
 
@@ -355,8 +409,7 @@ int client_lock(struct client *c)
     if (!status)
         status = prepare(&l);
     if (!status)
-        return child_run(c, l.fd, true, keep, &l);
-    if (l.fd >= 0)
-        close(l.fd);
+        return child_run(c, (int[]){l.fd, l.shared}, l.grace_ns, keep, &l);
+    give_back(&l);
     return status;
 }
