@@ -5,8 +5,10 @@
 #ifndef QFS_STORE_AUTHOR_H
 #define QFS_STORE_AUTHOR_H
 
+#include <inttypes.h>
 #include <stdbool.h>
-#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 struct store_reader;
@@ -38,6 +40,59 @@ enum {
 static inline bool store_is_hurried(const char *message)
 {
     return message && !strncmp(message, STORE_HURRIED, strlen(STORE_HURRIED));
+}
+
+/* The message of a rollback goes on with this, the revision that it goes back to, and "]". By the
+ * tree alone, followers could not tell it from any other change. */
+#define STORE_BACK_TO "[back to "
+
+static inline const char *store__after_hurried(const char *message)
+{
+    const char *rest = store_is_hurried(message) ? message + strlen(STORE_HURRIED) : message;
+
+    return rest + (rest > message && *rest == ' ');
+}
+
+/* The revision that a rollback with this message has gone back to; 0: it is no rollback. */
+static inline int64_t store_back_to(const char *message)
+{
+    const char *rest = store__after_hurried(message ? message : "");
+
+    return strncmp(rest, STORE_BACK_TO, strlen(STORE_BACK_TO))
+               ? 0
+               : strtoll(rest + strlen(STORE_BACK_TO), NULL, 10);
+}
+
+/* Returns `out`, which gets the message with that mark. Whole characters at its end make room. */
+static inline const char *store_mark_back_to(const char *message, int64_t rev,
+                                             char out[STORE_AUTHOR_NAME_MAX + 1])
+{
+    const char *rest = store__after_hurried(message);
+    const size_t at =
+        (size_t)snprintf(out, STORE_AUTHOR_NAME_MAX, "%s" STORE_BACK_TO "%" PRId64 "]%s",
+                         rest > message ? STORE_HURRIED " " : "", rev, *rest ? " " : "");
+    size_t len = strnlen(rest, STORE_AUTHOR_NAME_MAX - at);
+
+    while (len > 0 && (rest[len] & 0xc0) == 0x80)
+        len--;
+    memcpy(out + at, rest, len);
+    out[at + len] = 0;
+    return out;
+}
+
+/* What rollbacks have done to a path between two revisions. */
+struct store_rollbacks {
+    int64_t changed;  /* the last change of the path; 0: there is none */
+    int64_t last_to;  /* the revision that this one has gone back to; 0: it is no rollback */
+    int64_t first_to; /* the oldest one that any has gone back to; 0: there is no rollback */
+};
+
+static inline void store_rollbacks_add(struct store_rollbacks *all, struct store_rollbacks more)
+{
+    if (more.first_to && (!all->first_to || more.first_to < all->first_to))
+        all->first_to = more.first_to;
+    if (more.changed > all->changed)
+        *all = (struct store_rollbacks){more.changed, more.last_to, all->first_to};
 }
 
 struct store_author {

@@ -71,11 +71,11 @@ owners() {
 
 closed() {
     chgrp 77 "$tree/.." "$tree/d" && chmod 750 "$tree/.." "$tree/d"
-    once 2>&1 | grep 'keeps other users out of'
+    once
     same mode "$(stat -Lc %a "$live/d")" 750
 }
 
-@test "a closed directory stays closed, and one above PATH draws a warning" { in_each_way closed; }
+@test "a closed directory stays closed" { in_each_way closed; }
 
 daemon() {
     mkfifo -m 666 go

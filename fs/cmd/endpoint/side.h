@@ -31,6 +31,11 @@ struct side {
     mode_t dir_mode;  /* likewise for directories */
     bool
         is_open_to_owner; /* and rights with which the owner can read all, and change directories */
+    const char *narrowed; /* at last this path gets the mode and owner of `narrow`; may be NULL */
+    struct {
+        mode_t mode;
+        struct owner owner;
+    } narrow;
 
     /* If this is not NULL, it is all that the side has. `fetch` gives an entry its content, and
      * returns 0 or an errno. */

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "fs/cmd/base/path.h"
+#include "fs/cmd/files/save.h"
 #include "fs/cmd/follow/built.h"
 #include "fs/cmd/follow/follower.h"
 
@@ -57,14 +58,35 @@ static int open_tree(struct follower *f, int64_t rev, struct attempt *a)
                 ? "; to follow a single file, give --plain. If the destination is meant as a file "
                   "name, first rmdir the empty directory of that name"
                 : "");
-    if (!f->opt.file_mode && (!f->c->option[CLIENT_ONCE] || !*f->mirror.good))
-        modes_warn_of_parent(f, &a->new, st.st_mode);
+    error = f->opt.file_mode ? 0 : modes_narrow(f, &a->new, &st);
+    if (error)
+        return compare_unreadable(&a->k, &a->new, s->path, error);
+    if (S_ISDIR(st.st_mode)) {
+        a->new.narrowed = s->path;
+        a->new.narrow.mode = st.st_mode;
+        a->new.narrow.owner = (struct owner){st.st_uid, st.st_gid};
+    }
     status = f->plain.c ? plain_find_root(&f->plain, S_ISREG(st.st_mode), &name) : 0;
     if (status || !S_ISREG(st.st_mode))
         return status;
-    error = side_stat(&a->new, s->path, &e, &st); /* an entry lasts only until the next lookup */
+    /* An entry lasts only until the next lookup. */
+    error = side_stat(&a->new, s->path, &e, &(struct stat){0});
     return error ? compare_unreadable(&a->k, &a->new, s->path, error)
                  : wrap_file(f, a, &e, &st, name);
+}
+
+/* One that an earlier release has delivered goes at its next change. */
+static void skip_swap_files(struct changes *changes)
+{
+    for (size_t i = 0; i < changes->n; i++) {
+        struct change *x = &changes->list[i];
+
+        if (x->type == S_IFDIR || !save_is_swap_file(x->path))
+            continue;
+        x->spared = x->kind == CHANGE_ADDED;
+        x->kind = CHANGE_REMOVED;
+    }
+    changes_drop_spared(changes);
 }
 
 /* Whether DIR has no local edits, and only a few files change. */
@@ -78,7 +100,8 @@ static bool is_small(struct plain *p, const struct changes *changes)
     return dir_watch_read(&p->watch, &p->manifest) && !p->watch.touched.entries;
 }
 
-static int compare_revision(struct follower *f, int64_t rev, struct attempt *a)
+static int compare_revision(struct follower *f, int64_t rev, enum attempt_kind kind,
+                            struct attempt *a)
 {
     struct source *s = f->source;
     struct side_entry e;
@@ -100,17 +123,19 @@ static int compare_revision(struct follower *f, int64_t rev, struct attempt *a)
         .c = f->c, .old = &a->old, .new = &a->new, .owners = true, .plain = true};
     if (!source_compares_all(s) && side_stat(&a->old, s->path, &e, &st)) {
         source_forget_touched(s, true);
-        return compare_revision(f, rev, a);
+        return compare_revision(f, rev, kind, a);
     }
-    status = open_tree(f, rev, a);
+    status = kind == ATTEMPT_HELD ? hold_open(f, &a->new) : open_tree(f, rev, a);
     if (!status)
         status = source_compares_all(s) ? compare(&a->k, s->path, true)
                                         : patch_compare(&s->touched, &a->k);
-    if (!status && s->kind->keep_vanished)
+    if (!status && kind != ATTEMPT_HELD && !a->one_file.n)
+        skip_swap_files(&a->k.changes);
+    if (!status && kind != ATTEMPT_HELD && s->kind->keep_vanished)
         s->kind->keep_vanished(s, &a->new, &a->k.changes);
-    if (!status && source_compares_all(s) && attempt_keeps_built(f))
+    if (!status && kind != ATTEMPT_TO_HOLD && source_compares_all(s) && attempt_keeps_built(f))
         built_filter(&f->mirror, &a->k);
-    if (!status && a->new.listing)
+    if (!status && kind == ATTEMPT_TO_TAKE && a->new.listing)
         modes_warn_of_closing(a);
     /* New options take the way of a new revision, so that a failed reload undoes them. */
     if (!status && a->k.changes.n == 0 && plain_has_new_options(&f->plain))
@@ -121,9 +146,9 @@ static int compare_revision(struct follower *f, int64_t rev, struct attempt *a)
 
 /* While DIR is watched, the rounds do not look for edits of the hidden copy. That has to be made up
  * for before all of that copy is installed. */
-int attempt_compare(struct follower *f, int64_t rev, struct attempt *a)
+int attempt_compare(struct follower *f, int64_t rev, enum attempt_kind kind, struct attempt *a)
 {
-    const int status = compare_revision(f, rev, a);
+    const int status = compare_revision(f, rev, kind, a);
 
     if (status || !f->plain.watch.is_on || is_small(&f->plain, &a->k.changes))
         return status;
@@ -132,7 +157,26 @@ int attempt_compare(struct follower *f, int64_t rev, struct attempt *a)
         return 0;
     attempt_fini(a);
     source_forget_touched(f->source, true);
-    return compare_revision(f, rev, a);
+    return compare_revision(f, rev, kind, a);
+}
+
+/* The tree is the same after a removal and after the rollback of a new file. So the log has to say
+ * that the last change of the name went back behind the revision that replaced the original. */
+void attempt_find_taken_back(struct follower *f, const struct comparison *k, int64_t rev)
+{
+    struct source *s = f->source;
+
+    for (size_t i = 0; i < k->changes.n; i++) {
+        const struct change *x = &k->changes.list[i];
+        struct manifest_entry *known =
+            manifest_find(&f->plain.manifest, side_below(k->old, x->path));
+        struct store_rollbacks found = {0};
+
+        if (x->kind == CHANGE_REMOVED && known && known->saved)
+            known->is_taken_back =
+                s->kind->find_rollbacks(s, x->path, mirror_revision(&f->mirror), rev, &found) &&
+                found.last_to && found.last_to < plain_replaced_at(&f->plain, known->saved);
+    }
 }
 
 void attempt_fini(struct attempt *a)

@@ -1,7 +1,8 @@
-/* What the rounds of follow.c share with attempt.c and modes.c. */
+/* What the rounds of follow.c share with attempt.c, hold.c and modes.c. */
 #ifndef QFS_FS_CMD_FOLLOW_FOLLOWER_H
 #define QFS_FS_CMD_FOLLOW_FOLLOWER_H
 
+#include "fs/cmd/follow/hold.h"
 #include "fs/cmd/follow/options.h"
 #include "fs/cmd/follow/plain.h"
 #include "fs/cmd/follow/source.h"
@@ -20,14 +21,16 @@ struct follower {
     int64_t hurried;      /* a revision with --now that is still to be tried; 0: none */
     int64_t equal_rev;    /* the last such revision that the good copy was found to equal */
     int64_t next_ns;      /* when `newest` is to be tried; NEVER: it runs, or is refused for good */
-    struct buf refusal;   /* of `newest`; empty: none */
+    struct buf refusal;   /* empty: none */
+    int64_t refused_rev;  /* `newest`, or one that could not wait for that */
     uint64_t refused_sum; /* of the changes that are refused for good; 0: there are none */
     bool owes_reload;     /* the good copy is back, and its reload has failed */
     int64_t reported_ns;
     int64_t started_ns;
     int64_t owed_ns;     /* since when it owes that */
     bool awaits_service; /* its first reload has failed */
-    bool has_warned_of_parent;
+    struct hold hold;
+    struct buf held_refusal; /* of the last held revision, while changes wait */
     struct manifest changed; /* only its names count: what has changed since the last good reload */
     struct buf warning;      /* about the good copy, for its reports */
 };
@@ -40,16 +43,26 @@ struct attempt {
     struct path_listing one_file;
 };
 
+enum attempt_kind {
+    ATTEMPT_TO_TAKE,
+    ATTEMPT_TO_HOLD, /* what the reload has built differs too */
+    ATTEMPT_HELD,    /* the revision comes from the held copy */
+};
+
 /* Compares a revision with the good copy. 0 or an exit status; attempt_fini in every case. The
  * watch of --plain stays on only if installing just these changes is enough. */
-int attempt_compare(struct follower *f, int64_t rev, struct attempt *a);
+int attempt_compare(struct follower *f, int64_t rev, enum attempt_kind kind, struct attempt *a);
 void attempt_fini(struct attempt *a);
+/* Finds out which of the files that `rev` removes give way to their local originals. */
+void attempt_find_taken_back(struct follower *f, const struct comparison *k, int64_t rev);
 /* Whether the good copy has something that the reload has built. */
 bool attempt_keeps_built(const struct follower *f);
 
 /* ---- modes.c ---- */
 
-void modes_warn_of_parent(struct follower *f, struct side *tree, mode_t mode);
+/* The copy lacks the directories above PATH. So this makes `top`, which is PATH's, keep out all
+ * users whom those keep out. 0 or an errno. */
+int modes_narrow(const struct follower *f, const struct side *tree, struct stat *top);
 void modes_warn_of_closing(struct attempt *a);
 /* Sets f->warning if a directory of the good copy shuts out users whom --mode lets read. */
 void modes_check_directories(struct follower *f, bool may_log);

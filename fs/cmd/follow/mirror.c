@@ -52,9 +52,14 @@ static void read_link(int dir, const char *name, char out[MIRROR_NAME_SIZE])
     out[n > 0 ? n : 0] = 0;
 }
 
+int64_t mirror_revision_of(const char *copy)
+{
+    return *copy ? strtoll(copy + strlen(".."), NULL, 10) : 0;
+}
+
 int64_t mirror_revision(const struct mirror *m)
 {
-    return *m->good ? strtoll(m->good + strlen(".."), NULL, 10) : 0;
+    return mirror_revision_of(m->good);
 }
 
 /* The directory that holds a copy. */
@@ -82,7 +87,7 @@ static int refuse_foreign(void *data, int dir, const char *name)
     (void)dir;
     if (is_copy(name) || !strcmp(name, BACK) || !strcmp(name, MIRROR_NEW_LINK) ||
         !strncmp(name, MIRROR_MEMBERS, strlen(MIRROR_MEMBERS)) || !strcmp(name, "lost+found") ||
-        !strcmp(name, MIRROR_BUILT) || top_links_has(m, name))
+        !strcmp(name, MIRROR_BUILT) || !strcmp(name, MIRROR_HELD) || top_links_has(m, name))
         return 0;
     client_explain(m->c,
                    "\"%s\" has \"%s\" in it: follow needs a new or empty directory, unless you "

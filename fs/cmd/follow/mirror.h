@@ -33,6 +33,7 @@
 #define MIRROR_NEW_LINK "..data_tmp" /* any link, before it is renamed into its place */
 #define MIRROR_MEMBERS "..members"   /* remote.c keeps this file on the shelf */
 #define MIRROR_BUILT "..built"       /* and built.c this one */
+#define MIRROR_HELD "..held"         /* hold.h */
 
 enum { MIRROR_NAME_SIZE = 32 };
 
@@ -58,6 +59,7 @@ void mirror_close(struct mirror *m);
 bool mirror_is_in_place(const struct mirror *m, const char *dir);
 /* The revision of the good copy; 0: there is none. */
 int64_t mirror_revision(const struct mirror *m);
+int64_t mirror_revision_of(const char *copy); /* by its name, which may be "" */
 /* What the next copy is made from, as a side that stands for `path`: the draft, or else the good
  * copy. Without either, the side has no such path. */
 struct side mirror_side(const struct mirror *m, const char *path);

@@ -41,6 +41,9 @@ int plain_open(struct plain *p, struct mirror *m, bool *interrupted);
  * there. */
 int plain_find_root(struct plain *p, bool is_file, const char **name);
 
+/* The revision that has replaced the originals in that folder of saved/; 0: it is not known. */
+int64_t plain_replaced_at(const struct plain *p, int64_t saved);
+
 /* These do nothing without --plain. While the watch is on, the first looks only at the changes of
  * `k`, which must name no directory. The second is for the good copy: it goes on after a failure.
  */

@@ -32,6 +32,7 @@ struct install {
     struct step *steps; /* owned; a directory comes before what is in it */
     size_t n_steps, cap_steps;
     struct buf content, other;
+    int64_t rev; /* of `copy` */
     bool is_way_back;
     bool has_unflushed_records, has_warned_of_records; /* see preserved.h */
     bool may_remove; /* else `is_wanted` of the manifest's entries means nothing */
@@ -58,6 +59,8 @@ int plain_plan_changes(struct install *in, const struct comparison *k);
 int plain_check_pinned(struct install *in);
 void plain_warn_of_readers(struct install *in);
 const char *plain_saved_path(struct install *in, int64_t saved, const char *path);
+/* Records for plain_replaced_at that this installation replaces those originals. */
+void plain_note_replaced(struct install *in, int64_t saved);
 /* Fails if another follower has one of the new names. */
 int plain_check_claims(struct install *in);
 

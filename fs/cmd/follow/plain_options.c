@@ -1,8 +1,11 @@
 /* The way back has to install the good copy as it was installed before, although a restart or
  * SIGHUP may have changed the options since. So a symbolic link in the state directory records
- * "COPY HAS_MODE PRESERVES". */
+ * "COPY HAS_MODE PRESERVES". Another one, beside each folder of saved originals, has the revision
+ * that replaced them. */
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -16,6 +19,32 @@
 static const char *record_path(const struct plain *p)
 {
     return client_format(p->c, "%s/" STATE_DIR_OPTIONS, p->state);
+}
+
+const char *plain_saved_path(struct install *in, int64_t saved, const char *path)
+{
+    return client_format(in->p->c, "%s/saved/%" PRId64 "/%s", in->p->state, saved, path);
+}
+
+static const char *replaced_path(const struct plain *p, int64_t saved)
+{
+    return client_format(p->c, "%s/saved/.%" PRId64 ".revision", p->state, saved);
+}
+
+void plain_note_replaced(struct install *in, int64_t saved)
+{
+    const char *path = replaced_path(in->p, saved);
+
+    (void)unlink(path);
+    if (symlink(client_format(in->p->c, "%" PRId64, in->rev), path))
+        client_warn("cannot write to \"%s\": %s", in->p->state, strerror(errno));
+}
+
+int64_t plain_replaced_at(const struct plain *p, int64_t saved)
+{
+    const char *text = symlinks_read(p->c, replaced_path(p, saved));
+
+    return text ? strtoll(text, NULL, 10) : 0;
 }
 
 static int find_other_mode(struct walk *w, const char *name, mode_t type)

@@ -53,6 +53,10 @@ struct source_kind {
     bool (*is_renewed)(struct source *s);
     /* A revision with --now after `runs` that no news has named; 0: none. May be NULL. */
     int64_t (*find_hurried)(struct source *s, int64_t runs);
+    /* Adds to `out` what the revisions behind `after`, up to `last`, have done to a path. False: it
+     * cannot tell. */
+    bool (*find_rollbacks)(struct source *s, const char *path, int64_t after, int64_t last,
+                           struct store_rollbacks *out);
 };
 
 struct source *source_of_mount(struct client *c, const int64_t *delay_ns); /* that may change */

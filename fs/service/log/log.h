@@ -23,10 +23,11 @@ struct log_query {
     struct log_range range;
     struct feed_filter filter;
     struct cancel cancel;
-    /* If this is not NULL, no line is made. It gets the last revision with --now, and the last one
-     * that was read. */
+    /* If this is not NULL, no line is made. It gets the last revision with --now, the range that
+     * was read, and the rollbacks. */
     struct log_hurried {
-        int64_t rev, end;
+        int64_t rev, after, end;
+        struct store_rollbacks rollbacks;
     } * hurried;
 };
 
