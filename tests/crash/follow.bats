@@ -74,9 +74,11 @@ in_order() {
 }
 
 @test "--plain flushes a removal, and an original that comes back, before the manifest forgets them" {
-    mkdir work/live "$T/d" && echo mine >work/live/conf && touch "$T/d/f"
+    local before
+    mkdir work/live "$T/d" && echo mine >work/live/conf && rm "$T/conf" && before=$(rev)
+    echo 1 >"$T/conf" && touch "$T/d/f"
     once --plain
-    rm "$T"/{conf,d/f}
+    quorumfs rollback "$T" "$before"
     record "${follow[@]}" --plain
     in_order 'fsync live/TEMPORARY' 'rename live/conf' 'fsync live' 'rename STATE/manifest'
     in_order 'unlink live/d/f' 'fsync live/d' 'rename STATE/manifest'

@@ -118,6 +118,21 @@ closed_later() {
     in_each_way closed_root {mount,token}-links
 }
 
+stuck_switch() {
+    once
+    echo bad >"$tree/key"
+    once --reload 'kill -9 $PPID' || true
+    echo 1 >"$tree/key"
+    chattr +i "$live" || skip "this file system has no immutable directories"
+    run once
+    chattr -i "$live"
+    same 'status and content' "$status $(<"$live/key")" '1 bad'
+    once
+    holds "$live/key" '1\n'
+}
+
+@test "an interrupted switch that cannot be undone is a failure" { in_each_way stuck_switch mount-links; }
+
 # ---- Local originals ----
 
 with_original() { # the follower has replaced the local file `alice`

@@ -82,7 +82,7 @@ permissions() { (cd etc && stat -c '%g:%a' "$@" | xargs); }
     for _ in 1 2; do
         quorumfs publish empty --max-delete 9 "$tree"
         preserving
-        same 'what is left' "$(cat etc/*)" original
+        same 'what is left' "$(ls etc)" ''
         quorumfs rollback "$tree"
         preserving
         same permissions "$(permissions conf replaced delivered untouched)" '33:640 0:600 0:600 0:644'
@@ -130,10 +130,13 @@ remember_open_key() {
 
 @test "a rollback that narrows the mode of a restored original says so, once" {
     echo original >etc/conf
-    chmod 600 "$tree/conf"
+    local before
+    rm "$tree/conf" && before=$(<"$M1/.quorum/revision")
+    quorumfs put "$tree/conf" 1 --mode 600
     preserving
-    rm "$tree/conf"
+    quorumfs rollback "$tree" "$before"
     preserving
+    holds etc/conf 'original\n'
     quorumfs rollback "$tree"
     preserving 2>&1 | grep 'conf" gets the mode 600: its earlier local mode 640'
     echo 2 >"$tree/conf"
@@ -233,9 +236,10 @@ remember_open_key() {
 
 @test "a replaced file keeps its SELinux label, and so does an original that comes back" {
     setfattr -n security.selinux -v system_u:object_r:net_conf_t:s0 etc/conf || skip "there are no labels here"
+    mv "$tree"/{conf,moved} && quorumfs put "$tree/conf" 1
     once etc --plain
     getfattr -n security.selinux etc/conf | grep net_conf_t
-    mv "$tree"/{conf,moved}
+    quorumfs rollback "$tree" "$(($(<"$M1/.quorum/revision") - 1))"
     once etc --plain
     getfattr -n security.selinux etc/conf | grep net_conf_t
 }
@@ -254,12 +258,12 @@ remember_open_key() {
     done
 }
 
-@test "a local directory that lets in another group than the tree's draws a warning" {
+@test "a local directory that lets in another group than the tree's gets narrower files" {
     chmod 750 "$tree"
     install -d -m 750 own
     install -d -m 750 -g 33 other meant
-    once other --plain 2>&1 | grep 'other" gives access to a different group'
-    same mode "$(stat -c %a other/conf)" 644
+    once other --plain 2>&1 | grep 'other" allows more access'
+    same mode "$(stat -c %a other/conf)" 640
     same warnings "$({ once other --plain && once own --plain && once meant --plain --owner 0:33; } 2>&1 >/dev/null)" ''
 }
 

@@ -48,15 +48,17 @@ files() { (cd "${1:-etc}" && grep -rs '' . | sort | xargs); }
     plain "$tree" etc
     cp -a etc/conf etc/local && echo mine >etc/local
     echo theirs >"$tree/local" && plain "$tree" etc
-    rm "$tree/local" && plain "$tree" etc
+    quorumfs rollback "$tree" && plain "$tree" etc
     holds etc/local 'mine\n'
 }
 
 @test "a local file comes back also if its whole directory began as a copy of a delivered one" {
     plain "$tree" etc
+    local empty
+    rm "$tree/conf" && empty=$(<"$M1/.quorum/revision") && echo 1 >"$tree/conf"
     cp -a etc site && echo mine >site/conf
     plain "$tree" site
-    mv "$tree/conf" "$tree/moved" && plain "$tree" site
+    quorumfs rollback "$tree" "$empty" && plain "$tree" site
     holds site/conf 'mine\n'
 }
 
@@ -72,9 +74,11 @@ files() { (cd "${1:-etc}" && grep -rs '' . | sort | xargs); }
 
 @test "an undone change leaves the machine's own files, and a refused first revision leaves nothing" {
     fails_with 'the reload failed' plain "$M1/$T/db" etc --reload '! test -e password'
+    local before
+    mv "$tree/conf" "$tree/moved" && before=$(<"$M1/.quorum/revision") && echo 1 >"$tree/conf"
     echo same | tee etc/adopted >"$tree/adopted"
     plain "$tree" etc
-    rm "$tree/adopted" && mv "$tree/conf" "$tree/moved" && plain "$tree" etc
+    quorumfs rollback "$tree" "$before" && plain "$tree" etc
     same files "$(files)" './conf:mine ./moved:1 ./other:other'
 }
 
@@ -169,7 +173,7 @@ files() { (cd "${1:-etc}" && grep -rs '' . | sort | xargs); }
     fails_with "had its state in \"$S/state/etc-" quorumfs follow --plain --once --state new "$tree" etc
     rm -r new/etc-* && mv state/etc-* new && mv "$tree/conf" "$tree/moved"
     quorumfs follow --plain --once --state new "$tree" etc
-    same files "$(files)" './conf:mine ./moved:1 ./other:other'
+    same files "$(files)" './moved:1 ./other:other'
 }
 
 @test "on a full disk the old files stay" {
