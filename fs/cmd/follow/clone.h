@@ -12,6 +12,8 @@ void clone_stamp(const struct changes *changes, struct side *copy);
 /* Whether at least `n` names are below the directory `name`. */
 bool clone_has_names(int dir, const char *name, size_t n);
 
+void clone_await_end_of_second(int64_t second); /* one that clone_outdate has noted */
+
 /* An older release may have left directories that keep their own follower out. */
 void clone_open_to_owner(int dir, const char *name);
 
