@@ -3,7 +3,11 @@
 function __quorumfs_ask
     set -l words (commandline -opc)
     set -l typed (commandline -ct)
-    $words[1] __suggest $words[2..] "$typed" 2>/dev/null
+    # commandline expands nothing.
+    set -l program $words[1]
+    string match -q -- '~/*' $program; and set program $HOME(string sub -s 2 -- $program)
+    type -q -- $program; or set program quorumfs
+    type -q -- $program; and $program __suggest $words[2..] "$typed" 2>/dev/null
 end
 
 function __quorumfs_wants_files

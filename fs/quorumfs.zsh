@@ -18,9 +18,9 @@ case $lines[1] in
     words)
         for line in "${(@)lines[2,-1]}"; do
             word=${line%%$'\t'*}
-            entry=${word//:/\\:}
+            entry=${${word//\\/\\\\}//:/\\:}
             [[ $line == "$word" ]] || entry+=:${line#*$'\t'}
-            if [[ $word == *= ]]; then unfinished+=("$entry"); else whole+=("$entry"); fi
+            if [[ $word == *[=/] ]]; then unfinished+=("$entry"); else whole+=("$entry"); fi
         done
         _describe argument whole -- unfinished -S ''
         ;;

@@ -7,18 +7,14 @@ library=/usr/share/bash-completion/bash_completion
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 mkdir "$tmp/data"
-mkdir -p "$tmp/tree/.quorum/leases/web1"
-touch "$tmp/cert" "$tmp/tree/.quorum/health"
+touch "$tmp/cert"
 bad=0
 
 # For an interactive bash in which `quorumfs` only notes its arguments; the completion, which has COMP_LINE, asks the program itself.
 cat >"$tmp/rc" <<END
 . "$library"
 . "$root/fs/quorumfs.bash"
-quorumfs() { if [ -n "\${COMP_LINE:-}" ]; then ask "\$@"; else echo "\$*" >>"$tmp/lines"; fi; }
-# These two stand in for a mounted cluster.
-_quorumfs_mounts() { echo "$tmp/tree"; }
-ask() { if [ "\$1" = token ]; then echo '{"access_tokens":[{"name":"web7"}]}'; else "$quorumfs" "\$@"; fi; }
+quorumfs() { if [ -n "\${COMP_LINE:-}" ]; then "$quorumfs" "\$@"; else echo "\$*" >>"$tmp/lines"; fi; }
 cd "$tmp"
 END
 
@@ -26,7 +22,7 @@ END
 lines=('' he 'help mo' 'mount da' 'mount --reads ' 'mount --reads=lo' 'mount -o ro,reads=local,insecure=' 'mount --tls-ca c'
     'init data --quota ' 'init --' 'mount -o ' 'log --' 'publish -n c' 'check c' 'log --json c' 'lock db -- ls c' 'init data --join-file c'
     'invite --re' 'stop --' 'publish --undo c' 'init data --closed ' 'member r' 'member add --u'
-    'token r' 'token revoke ' 'config set log-level d' 'lease revoke ' 'control ' 'control leases/' 'member add -o c'
+    'token r' 'config set log-level d' 'member add -o c'
     'config set ')
 { printf 'quorumfs %s\e*\n' "${lines[@]}"; echo exit; } |
     TERM=dumb INPUTRC=/dev/null timeout 60 script -qec "bash --noprofile --rcfile '$tmp/rc' -i" /dev/null >"$tmp/log" || true
@@ -38,8 +34,7 @@ wanted=('announce backup check compact config control diff follow get help init 
     [11]='log --follow --json --last --mount --no-pager --patch --revisions --saves --since --token-file --via' 'publish -n cert' 'check cert' 'log --json cert' 'lock db -- ls cert'
     'init data --join-file cert' 'invite --read-only --reader --reads' 'stop --end-holders --keep-mount --mount' 'publish --undo cert'
     'init data --closed no yes' 'member remove rotate-key' 'member add --uses'
-    'token revoke rotate' 'token revoke web7' 'config set log-level debug' 'lease revoke web1' 'control health leases/'
-    'control leases/web1/' 'member add -o cert'
+    'token revoke rotate' 'config set log-level debug' 'member add -o cert'
     'config set closed election-timeout etcd-keys heartbeat level log-level max-value quota retain session-ttl')
 for i in "${!wanted[@]}"; do
     [ "${became[i]}" = "${wanted[i]}" ] || { echo "\"${lines[i]}\" becomes \"${became[i]}\" and not \"${wanted[i]}\""; bad=1; }

@@ -12,6 +12,7 @@ setup() {
     enter_test
     echo 1 >conf
     cd "$S" || return 1
+    : >begun
     user=() name=l$BATS_TEST_NUMBER
     # A step notes SIGTERM, and goes on. One is an orphan in a session of its own, and has no descriptor.
     cat >step <<END
@@ -95,7 +96,13 @@ each_is_named() {
     all_are_ended
 }
 
-@test "announce ends nothing: the file stays as long as a descendant" {
+@test "announce ends its command if it cannot look after the file" {
+    ASAN_OPTIONS=$ASAN_OPTIONS:detect_leaks=0 ends_with 1 'cannot be kept announced' within 30 \
+        strace -fo trace -e inject=eventfd2:error=EMFILE "$QUORUMFS" announce "$T/up" v -- sleep 5 3>&-
+    absent "$T/up"
+}
+
+@test "the command of a killed announce lives on, and so does its file" {
     start announce "$T/up" v -- sh job
     kill -9 "$job"
     job_ends_with 137
@@ -137,7 +144,6 @@ each_is_named() {
 }
 
 @test "stop --end-holders ends a holder's descendants" {
-    : >begun
     flock "$T/conf" sh -c 'setsid sh step & sh step' 3>&- &>/dev/null &
     wait_until 30 eval '[ "$(wc -l <begun)" = 2 ]'
     quorumfs stop --end-holders 1s "$MNT"

@@ -6,6 +6,7 @@
 
 #include "fs/cmd/admin/readers.h"
 #include "fs/cmd/base/terminal.h"
+#include "fs/cmd/base/show.h"
 #include "fs/cmd/endpoint/open.h"
 #include "fs/cmd/endpoint/revision.h"
 #include "fs/common/progress.h"
@@ -104,6 +105,6 @@ int client_compact(struct client *c)
            wipes ? ", and each machine now wipes it from its disk" : "");
     if (wipes && !fflush(stdout))
         client_warn("to wait until all members are done: quorumfs status %s --wait",
-                    endpoint_name(c));
+                    (char *)client_keep(c, show_for_shell(endpoint_name(c))));
     return 0;
 }

@@ -52,11 +52,10 @@ struct command {
     unsigned flags;   /* enum command_flag */
     int max_words;    /* a word is an argument that is no option */
     const char *needed[CLIENT_WORDS_MAX]; /* names of the words that it cannot do without */
-    const char
-        *completes;    /* what TAB offers as a word: see suggest.c, fs/quorumfs.bash; NULL: files */
-    const char *usage; /* a line for each form */
-    const char *summary; /* one sentence, for a line of the overview */
-    const char *text;    /* paragraphs above the options; may be NULL */
+    const char *completes; /* what TAB offers as a word: see suggest.c; NULL: files */
+    const char *usage;     /* a line for each form */
+    const char *summary;   /* one sentence, for a line of the overview */
+    const char *text;      /* paragraphs above the options; may be NULL */
     struct command_option options[COMMAND_OPTIONS_MAX];
     const char *notes;   /* paragraphs below the options; may be NULL */
     const char *example; /* a line for each */

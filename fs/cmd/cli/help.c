@@ -7,7 +7,6 @@
 #include "fs/cmd/base/terminal.h"
 #include "fs/cmd/cli/commands.h"
 #include "fs/cmd/cli/hints.h"
-#include "fs/cmd/cli/member_options.h"
 #include "fs/common/settings/opts_table.h"
 
 enum { WIDTH = 80, MARGIN = 20 /* columns before what is said of a name */ };
@@ -221,82 +220,5 @@ int help_run(struct client *c)
         help_overview(&text);
     fputs(buf_cstr(&text), stdout);
     buf_fini(&text);
-    return 0;
-}
-
-/* ---- Completion ---- */
-
-static void list_settings(const char *before, const char *after)
-{
-    size_t n_rows, n_defs;
-    const struct opts_row *rows = opts__rows(&n_rows);
-    const struct store_setting_def *defs = store_setting_defs(&n_defs);
-
-    for (size_t i = 0; i < n_rows + n_defs; i++)
-        printf("%s%s%s\n", before, i < n_rows ? rows[i].name : defs[i - n_rows].name, after);
-}
-
-static void list_arguments(const struct command *command)
-{
-    const struct command_option *option;
-
-    printf("word %s\n", command->completes ? command->completes : "FILE");
-    if (command->flags & (COMMAND_RUNS | COMMAND_MAY_RUN))
-        puts("runs COMMAND");
-    for (size_t i = 0; (option = commands_option(command, i)); i++) {
-        const char *kind = option->value ? option->value : "";
-
-        if (option->letter)
-            printf("option -%c %s\n", option->letter, kind);
-        if (option->name)
-            printf("option --%s %s\n", option->name, kind);
-        if (option->id == CLIENT_MOUNT_OPTIONS) {
-            member_options_print("-o ");
-            list_settings("-o ", "=");
-        }
-    }
-    if (command->flags & COMMAND_SETTINGS)
-        list_settings("option --", " VALUE");
-}
-
-/* A group is listed once. Its rows follow each other. */
-static void list_commands(void)
-{
-    const char *last = "";
-
-    for (const struct command *one = NULL; (one = commands_next(one));) {
-        const size_t len = strcspn(one->name, " ");
-
-        if (strncmp(one->name, last, len + 1) != 0)
-            printf("%.*s\n", (int)len, one->name);
-        last = one->name;
-    }
-}
-
-static void list_subcommands(const char *group)
-{
-    const char *before = "word ";
-
-    for (const struct command *one = NULL; (one = commands_next(one));)
-        if (commands_subcommand(one, group)) {
-            printf("%s%s", before, commands_subcommand(one, group));
-            before = "|";
-        }
-    putchar('\n');
-}
-
-int help_complete(struct client *c)
-{
-    const char *name = c->words[0];
-    const struct command *command = name ? commands_find(name, c->words[1]) : NULL;
-
-    if (!name)
-        list_commands();
-    else if (command)
-        list_arguments(command);
-    else if (commands_is_group(name))
-        list_subcommands(name);
-    else
-        return hints_refuse_command(c, name, NULL);
     return 0;
 }

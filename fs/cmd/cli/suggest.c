@@ -2,13 +2,23 @@
 
 #include <assert.h>
 #include <ctype.h>
+#include <dirent.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <pwd.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "fs/cmd/base/path.h"
 #include "fs/cmd/cli/commands.h"
 #include "fs/cmd/cli/member_options.h"
 #include "fs/common/mounts.h"
 #include "fs/common/settings/opts_table.h"
+#include "store/base/clock.h"
+#include "store/base/text.h"
+#include "store/base/units.h"
 
 #define LOWER_CASE "abcdefghijklmnopqrstuvwxyz"
 
@@ -18,6 +28,8 @@ struct line {
     const char *words[2]; /* the first arguments that are no options, values or absolute paths */
     int n_words;
     const char *prefix; /* what the last argument has before the word that is completed */
+    const char *typed;  /* the last argument */
+    const char *kind;   /* of the names that the mounts are asked for */
 };
 
 /* ---- Lists of words ---- */
@@ -66,11 +78,120 @@ static void offer_verbs(const struct line *l)
     }
 }
 
+/* Anybody may have chosen the name. It is left out if it could act on a terminal, break our lines,
+ * or be taken for an option. */
+static void offer_name(const struct line *l, const char *name, size_t len)
+{
+    for (size_t at = 0, n; at < len; at += n)
+        if (!(n = text_harmless_length(name + at, len - at)))
+            return;
+    if (len > 0 && *name != '-')
+        offer(l, name, len, NULL);
+}
+
 static bool offer_mount(void *l, const struct mount_line *m)
 {
-    if (!strcmp(m->type, MOUNTS_OUR_TYPE) && !strpbrk(m->point, "\t\n"))
-        offer(l, m->point, strlen(m->point), NULL);
+    if (!strcmp(m->type, MOUNTS_OUR_TYPE))
+        offer_name(l, m->point, strlen(m->point));
     return false;
+}
+
+/* ---- Names that a mount knows ---- */
+
+/* Offers the first `n` fields of each line of a control file. */
+static void offer_fields(const struct line *l, const char *dir, const char *file, int n)
+{
+    const int fd = open(client_format(l->c, "%s/%s", dir, file), O_RDONLY | O_CLOEXEC);
+    const char *text = path_take_text(l->c, fd);
+
+    for (int field = 0; text && *text; text += *text != 0) {
+        const size_t len = strcspn(text, " \t\n");
+
+        if (field < n)
+            offer_name(l, text, len);
+        text += len;
+        field = *text == '\n' ? 0 : field + 1;
+    }
+}
+
+/* Offers the names in a directory, each behind `before`. */
+static void offer_entries(const struct line *l, const char *path, const char *before)
+{
+    DIR *dir = opendir(path);
+
+    for (const struct dirent *e; dir && (e = readdir(dir));) {
+        const bool goes_on = !strcmp(l->kind, "CONTROL") && e->d_type == DT_DIR;
+        const char *name = client_format(l->c, "%s%s%s", before, e->d_name, goes_on ? "/" : "");
+
+        if (*e->d_name == '.')
+            continue;
+        offer_name(l, name, strlen(name));
+        if (!strcmp(l->kind, "MEMBER"))
+            offer_fields(l, path, client_format(l->c, "%s/host", e->d_name), 1);
+    }
+    if (dir)
+        closedir(dir);
+}
+
+static bool offer_names_of(void *data, const struct mount_line *m)
+{
+    static const struct {
+        const char *kind, *dir, *file;
+        int n_fields;
+    } sources[] = {{"LOCK", "locks", NULL, 0},
+                   {"LEASE", "leases", NULL, 0},
+                   {"TOKEN", NULL, "parts", 1},
+                   {"MEMBER", "members", "readers", 2},
+                   {"READER", NULL, "readers", 2}};
+    const struct line *l = data;
+    const char *control = client_format(l->c, "%s/.quorum", m->point);
+    const char *slash = strrchr(l->typed, '/');
+    const char *dir =
+        client_format(l->c, "%.*s", slash ? (int)(slash + 1 - l->typed) : 0, l->typed);
+
+    if (strcmp(m->type, MOUNTS_OUR_TYPE) != 0)
+        return false;
+    if (!strcmp(l->kind, "CONTROL"))
+        offer_entries(l, client_format(l->c, "%s/%s", control, dir), dir);
+    for (size_t i = 0; i < sizeof sources / sizeof *sources; i++) {
+        if (strcmp(l->kind, sources[i].kind) != 0)
+            continue;
+        if (sources[i].dir)
+            offer_entries(l, client_format(l->c, "%s/%s", control, sources[i].dir), "");
+        if (sources[i].file)
+            offer_fields(l, control, sources[i].file, sources[i].n_fields);
+    }
+    return false;
+}
+
+/* A call on a mount may never return. So a child makes it, which does not hold the shell's pipe. */
+static void offer_from_mounts(struct line l, const char *kind)
+{
+    const int64_t until_ns = clock_boottime_ns() + 2 * SECOND;
+    char bytes[4096];
+    int64_t left_ns;
+    ssize_t n;
+    int ends[2];
+    pid_t pid;
+
+    l.kind = kind;
+    if (fflush(stdout) || pipe(ends))
+        return;
+    pid = fork();
+    if (pid == 0) {
+        setvbuf(stdout, NULL, _IOLBF, 0);
+        if (dup2(ends[1], STDOUT_FILENO) >= 0 && dup2(ends[0], STDERR_FILENO) >= 0)
+            (void)mounts_each(offer_names_of, &l);
+        _exit(fflush(stdout) != 0);
+    }
+    close(ends[1]);
+    while ((left_ns = until_ns - clock_boottime_ns()) > 0 &&
+           poll(&(struct pollfd){ends[0], POLLIN, 0}, 1, (int)(left_ns / MS)) > 0 &&
+           (n = read(ends[0], bytes, sizeof bytes)) > 0)
+        fwrite(bytes, 1, (size_t)n, stdout);
+    close(ends[0]);
+    if (pid > 0)
+        kill(pid, SIGKILL);
 }
 
 /* ---- Settings ---- */
@@ -165,6 +286,11 @@ static void suggest_kind(const struct line *l, const char *kind)
             offer_verbs(l);
         else if (islower((unsigned char)*kind))
             offer_list(l, kind);
+        else if (!strcmp(kind, "USER"))
+            for (const struct passwd *user; (user = getpwent());)
+                offer_name(l, user->pw_name, strlen(user->pw_name));
+        else if (strcmp(kind, "TOKEN") != 0 || strcmp(l->words[0], "create") != 0)
+            offer_from_mounts(*l, kind);
     }
 }
 
@@ -276,6 +402,7 @@ int suggest_run(struct client *c)
         last++;
     if (last < 0)
         return client_missing(c, "BEGINNING");
+    l.typed = args[last];
     if (last > 0)
         l.command = commands_find(args[0], last > 1 ? args[1] : NULL);
     if (l.command) {

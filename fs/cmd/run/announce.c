@@ -169,10 +169,12 @@ static int keep(struct child *child, void *data)
 
     a->done = eventfd(0, EFD_CLOEXEC);
     error = a->done < 0 ? errno : pthread_create(&watcher, NULL, watch_file, a);
-    if (error)
-        client_warn("\"%s\" will not be announced again if it is removed: %s", a->path,
+    if (error) {
+        client_warn("\"%s\" cannot be kept announced, so its command has to end: %s", a->path,
                     strerror(error));
-    while (!child_wait(child, 60 * SECOND))
+        (void)child_end(child);
+    }
+    while (!error && !child_wait(child, 60 * SECOND))
         ;
     if (!error) {
         (void)eventfd_write(a->done, 1);
@@ -181,7 +183,7 @@ static int keep(struct child *child, void *data)
     if (has_lease(a) && look_at_file(a) == ENODATA) /* it was replaced since the last look */
         (void)put(a);
     withdraw(a);
-    return 0;
+    return error ? OPTS_EXIT_FAILED : 0;
 }
 
 static int announce_on_mount(struct client *c)
