@@ -18,6 +18,8 @@
 enum follower_life { FOLLOWER_STARTING, FOLLOWER_RUNNING, FOLLOWER_DEPARTED, FOLLOWER_LOST };
 
 enum { FOLLOWER_SILENT_AFTER_S = 60 };
+/* By then one with a token has left a silent member, for which it waits 10 s, and reports anew. */
+enum { FOLLOWER_FAILOVER_S = 20 };
 
 /* `state` ends with a tab or a NUL. */
 enum follower_life follower_life_of(const char *state, int64_t age_s);

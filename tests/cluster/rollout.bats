@@ -283,13 +283,13 @@ is_unreachable() { grep -q unreachable "$M1/.quorum/members/$1/state"; }
     start_canary
     echo 2 >"$S/src/conf"
     member_pause r1
-    fails_with 'a reader is slow or paused' publish --wait --timeout 1s
+    fails_with 'a machine is slow or paused' publish --wait --timeout 1s
     member_resume r1
-    member_pause 2
+    member_pause 3
     wait_until 90 eval "! grep -q late\$ '$M1/.quorum/followers'"
     echo 3 >"$S/src/conf"
     publish --wait --timeout 5s
-    member_resume 2
+    member_resume 3
     wait_all_follow
 }
 

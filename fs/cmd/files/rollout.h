@@ -19,7 +19,7 @@ struct rollout {
     int64_t rev;                   /* that they are to run */
     size_t n[FOLLOWER_STATES];
     int64_t due_in_s; /* of the last one that is due */
-    /* The machines that were late at rollout_begin, and have not answered since; 0: readers. */
+    /* The machines that were late at rollout_begin, and have not answered since; 0: any. */
     int64_t late[STORE_MEMBERS_MAX + 1];
     size_t n_late;
 };
