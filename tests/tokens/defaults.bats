@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # What a follower does without being asked: its copy is as closed as the tree, a removed file stays
 # removed, and a delay ends. Each case runs by mount and by token.
-# shellcheck disable=SC2016,SC2030,SC2031,SC2153,SC2154
+# shellcheck disable=SC2016,SC2030,SC2031,SC2153,SC2154,SC2317
 load ../lib/harness
 load ../lib/cluster
 load ../lib/commands
@@ -65,7 +65,8 @@ closed_above() {
 closed_in_open_directory() {
     mkdir "$live" "$tree/d" single && echo 1 >"$tree/d/f" && chmod 700 "$M1/$T"
     once
-    is_closed "$live/key" && is_closed "$live/d/f" || false
+    is_closed "$live/key"
+    is_closed "$live/d/f"
     tree=$tree/key live=single once
     is_closed single/key
     same 'the local directories' "$(stat -c %a "$live" single | xargs)" '755 755'
@@ -78,7 +79,8 @@ closed_in_open_directory() {
 group_above() {
     chgrp 77 "$tree/.." && chmod 750 "$tree/.." && chown 1234:78 "$tree"
     once
-    is_closed "$live/key" 0 && is_closed "$live/key" 78 || false
+    is_closed "$live/key" 0
+    is_closed "$live/key" 78
     once --owner keep
     reads "$live/key" 77
     is_closed "$live/key" 78
@@ -119,13 +121,15 @@ closed_later() {
 }
 
 stuck_switch() {
+    local good
     once
     echo bad >"$tree/key"
     once --reload 'kill -9 $PPID' || true
     echo 1 >"$tree/key"
-    chattr +i "$live" || skip "this file system has no immutable directories"
+    good=$(echo state/*/..[0-9]*)
+    chattr +i "$good" || skip "this file system has no immutable directories"
     run once
-    chattr -i "$live"
+    chattr -i "$good"
     same 'status and content' "$status $(<"$live/key")" '1 bad'
     once
     holds "$live/key" '1\n'
@@ -186,6 +190,17 @@ taken_back() {
 }
 
 @test "an original comes back after rollback and --undo" { in_each_way taken_back mount-plain token-plain; }
+
+without_root() {
+    once() { setpriv --reuid 54321 --regid 54321 --clear-groups "$QFS_ROOT/program" "${command[@]}" "$tree" "$live" --once; }
+    install -d -o 54321 "$live" state && echo outdated >"$live/alice"
+    once
+    echo new >"$tree/alice" && once
+    quorumfs rollback "$tree" && once
+    holds "$live/alice" 'outdated\n'
+}
+
+@test "a follower without root knows a rollback too" { in_each_way without_root mount-plain; }
 
 # ---- Swap files ----
 
@@ -267,7 +282,8 @@ rolled_back() {
     start_delayed
     has key 2
     end_busy
-    absent "$live/leaver" && ! grep bad loaded || false
+    absent "$live/leaver"
+    same 'bad loads' "$(grep -c bad loaded)" 0
 }
 
 @test "what is rolled back within the delay never arrives" { in_each_way rolled_back mount-links token-plain; }
@@ -280,7 +296,8 @@ tried_again() {
     retrier=$! jobs+=("$!")
     wait_until 30 eval '(($(wc -l <loaded) >= 3))'
     kill "$retrier" && end_busy
-    absent "$live/leaver" && ! grep bad loaded || false
+    absent "$live/leaver"
+    same 'bad loads' "$(grep -c bad loaded)" 0
 }
 
 # bats test_tags=timed

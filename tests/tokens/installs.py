@@ -53,10 +53,12 @@ def attempt(*options: str) -> bool:
 def main() -> None:
     os.environ["ASAN_OPTIONS"] = "detect_leaks=0"  # that does not work under strace
     fill(ETC, LOCAL)
+    fill(TREE, NEW)
+    new_revision = (TREE.parents[1] / ".quorum/revision").read_text().strip()
     fill(TREE, OLD)
     subprocess.run(FOLLOW, check=True)
     subprocess.run(["cp", "-a", "work", "start"], check=True)
-    fill(TREE, NEW)
+    subprocess.run([FOLLOW[0], "rollback", str(TREE), new_revision], check=True)
     assert not attempt()
     counts: Counter[str] = Counter()
     refusals = []

@@ -250,7 +250,8 @@ static bool is_rolled_back(struct follower *f, const char *path)
 }
 
 /* Spares what is reverted, also if it has been changed again since. Returns whether the log had to
- * tell that of some name. A new directory is there for what is in it. */
+ * tell that of some name. A directory's log has all that is in it, so it must not keep back the
+ * directory, or a mode that protects it. */
 static bool spare_rolled_back(struct follower *f, struct changes *changes)
 {
     const bool has_rollback = is_rolled_back(f, f->source->path);
@@ -260,7 +261,7 @@ static bool spare_rolled_back(struct follower *f, struct changes *changes)
         struct change *x = &changes->list[i];
 
         x->spared = !manifest_find(&f->hold.standing, x->path);
-        if (!x->spared && has_rollback && (x->type != S_IFDIR || x->kind != CHANGE_ADDED) &&
+        if (!x->spared && has_rollback && (x->type != S_IFDIR || x->kind == CHANGE_REMOVED) &&
             is_rolled_back(f, x->path))
             x->spared = has_found = true;
     }
