@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Names stay text: in the completion of each shell, in QUORUMFS_CHANGES, and in hints.
-# shellcheck disable=SC2016 # these are the very names
+# shellcheck disable=SC2016,SC2034 # the names are not to expand, and descriptors only stay open
 load ../lib/harness
 load ../lib/commands
 setup_file() { mount_file; }
@@ -53,7 +53,6 @@ type_in() {
         completes "quorumfs status $S/m$i" "$S/m$i${names[i]}"
         touch "$T/f$i${names[i]}"
         completes "quorumfs get $T/f$i" "$T/f$i${names[i]}"
-        # shellcheck disable=SC2034 # it stays open
         exec {fd}>"$MNT/.quorum/locks/l$i${names[i]}"
         completes "quorumfs lock l$i" "l$i${names[i]}"
     done

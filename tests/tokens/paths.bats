@@ -278,3 +278,13 @@ teardown() { leave_token_test; }
         quorumfs publish --mount "$mount" src "$T/nginx/new" "$options"
     done
 }
+
+@test "TAB offers a token's name, and a hint by token takes no path for an option" {
+    local hint
+    quorumfs token create "$T" --publish ./-dash --history ./-dash -o token --mount "$M1"
+    mkdir -p "$M1/-dash" && echo old >"$M1/-dash/f" && echo new >"$M1/-dash/f"
+    quorumfs __suggest token revoke '' | grep -x "$T"
+    hint=$(quorumfs rollback --token-file token ./-dash/f | sed -n 's/^to undo this: quorumfs//p')
+    within 30 dash -c "'$QUORUMFS' $hint" </dev/null 3>&-
+    becomes value new cat "$M1/-dash/f"
+}
