@@ -201,8 +201,10 @@ each_is_named() {
     start follow "$T" home/live --state home/state --timeout 3s --reload "! grep -q hangs conf || sh $S/job"
     wait_until 30 eval "quorumfs rollout '$T' | grep 'did not end within 3 s, and process .* could not be ended'"
     each_is_named
-    echo 2 >"$T/conf"
-    wait_until 30 eval "quorumfs rollout '$T' | grep 'still runs: process'"
+    for content in 1 2; do # the first is what the copy has
+        echo $content >"$T/conf"
+        wait_until 30 eval "quorumfs rollout '$T' | grep 'still runs: process'"
+    done
     holds home/live/conf '1\n'
     touch end
     wait_until 10 eval "! pgrep -P $job -r S"

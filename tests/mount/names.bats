@@ -40,9 +40,9 @@ type_in() {
     : >got
     for i in "${!typed[@]}"; do
         printf '%s\t\n' "${typed[i]}"
-        wait_until 20 eval "[ \$(tr -cd '\\0' <got | wc -c) -gt $i ]" >&2 || break
+        wait_until 20 eval "[ \$(tr -cd '\\0' <got | wc -c) -gt $i ]" >&2 || { printf '\3' && break; }
     done | HOME=$S PATH=$S/bin:$PATH TERM=dumb INPUTRC=/dev/null LC_ALL=C.UTF-8 \
-        within 120 env -u ZDOTDIR -u XDG_CONFIG_HOME -u XDG_DATA_HOME script -qec "$1" /dev/null >screen 3>&- || true
+        within 60 env -u ZDOTDIR -u XDG_CONFIG_HOME -u XDG_DATA_HOME script -qec "$1" /dev/null >screen 3>&- || true
 }
 
 # bats test_tags=slow

@@ -16,6 +16,9 @@ struct hook {
  * quotes the output. The command can read the names in `changed`. */
 int hook_run(struct client *c, const struct hook *h, const char *dir, int64_t rev,
              const struct manifest *changed);
+/* Fails while a process survives that was started for `rev` or an earlier revision. It could still
+ * load its files over newer ones. */
+int hook_check_strays(struct client *c, int64_t rev);
 /* Logs the command, or that there is none. */
 void hook_introduce(const struct hook *h);
 
