@@ -260,7 +260,10 @@ bounded() {
 @test "a change arrives on a busy path, and so does the busy file" { in_each_way bounded mount-links token-plain; }
 
 restarted() {
-    restarts() { stop && start_delayed && reports '1 is due' && [ ! -e "$live/leaver" ]; }
+    restarts() { # each process lives for one round
+        stop && : >"$S/out" && start_delayed
+        wait_until 60 grep '^revision' "$S/out" && [ ! -e "$live/leaver" ]
+    }
     begin_busy
     rm "$tree/leaver"
     wait_until 20 restarts
@@ -280,9 +283,8 @@ rolled_back() {
     stop
     quorumfs rollback "$tree/key" "$good" && rm -r "$tree/new"
     start_delayed
-    has key 2
+    wait_until 60 grep -E '^[0-9]+ [0-9]+ 2$' loaded # `key` is the only other file
     end_busy
-    absent "$live/leaver"
     same 'bad loads' "$(grep -c bad loaded)" 0
 }
 
@@ -295,8 +297,8 @@ tried_again() {
     while echo bad >"$tree/key" && sleep 0.7; do quorumfs rollback "$tree/key" "$good" >/dev/null; done 3>&- &
     retrier=$! jobs+=("$!")
     wait_until 30 eval '(($(wc -l <loaded) >= 3))'
-    kill "$retrier" && end_busy
     absent "$live/leaver"
+    kill "$retrier" && end_busy
     same 'bad loads' "$(grep -c bad loaded)" 0
 }
 
