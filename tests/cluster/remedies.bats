@@ -307,7 +307,7 @@ load remedies
     mkdir -p conf/.git
     echo credentials-of-git >conf/.git/config
     cp -r conf "$M1"
-    says 0 'The tree has an older copy' quorumfs publish conf "$M1/conf"
+    says 0 'since the tree has it' quorumfs publish conf "$M1/conf"
     take_advice 'remove that with (quorumfs rm -r)' "$M1/conf/.git"
     take_advice "from the history with ($LINE)" --mount "$M1"
     is_quiet quorumfs publish conf "$M1/conf" --exclude .git

@@ -369,11 +369,16 @@ checkout() {
 old_checkout() {
     mkdir src/.git && echo hunter2 >src/.git/config && touch src/conf
     q put app/.git/config old
-    q publish src app 2>errors
-    grep 'The tree has an older copy' errors
+    local ends=0
+    q publish src app 2>errors || ends=$?
+    same status "$ends" 1
+    grep 'config" would change, and may hold credentials' errors
     same 'that copy' "$(q get app/.git/config)" old
     q publish src/.git app/.git
     same 'one that is named' "$(q get app/.git/config)" hunter2
+    echo main >src/.git/HEAD
+    q publish src app
+    same 'its other files' "$(q get app/.git/HEAD)" main
     mv src/.git src/git
     q publish src app
     ends_with 4 'there is no' q get app/.git/config
@@ -381,7 +386,7 @@ old_checkout() {
     same 'after a rollback' "$(q get app/.git/config)" hunter2
 }
 
-@test "publish stores nothing new in a .git that the tree has" { by_each_way old_checkout; }
+@test "publish updates a .git that the tree has, but stores no new password in it" { by_each_way old_checkout; }
 
 empty_source() {
     local option

@@ -36,7 +36,7 @@ struct comparison {
     bool plain;     /* the old side is a local copy, which has no attributes and no set-id files */
     bool lenient;   /* what may not be read is a warning, and is counted in `unread` */
     bool is_quiet;  /* it gets no warning */
-    bool skips_git; /* a .git of the new side counts as excluded, with a warning */
+    bool skips_git; /* a .git that only the new side has counts as excluded, with a warning */
     size_t unread;
     struct progress *progress; /* counts names; may be NULL */
     struct changes changes;
