@@ -167,6 +167,20 @@ each_is_named() {
     done
 }
 
+@test "a service that the way back has started outlives the timeout of that reload" {
+    quorumfs follow --once "$T" live
+    echo bad >"$T/conf"
+    start follow --once "$T" live --timeout 3s --reload "sh $S/job"
+    job_ends_with 1
+    holds live/conf '1\n'
+    same 'processes that were started' "$(wc -l <begun)" 4
+    same 'those that were ended' "$(wc -l <termed)" 3
+    service=$(grep -vxFf termed begun)
+    process_runs "$service"
+    same 'its session' "$(ps -o sid= -p "$service" | xargs)" "$service"
+    tail -2 begun | grep -x "$service"
+}
+
 @test "lock names the processes of root that it cannot end" {
     under_sudo
     start lock "$name" --mount "$MNT" -- sh job
@@ -195,21 +209,19 @@ each_is_named() {
     each_is_named
 }
 
-@test "a follower names the processes of root that it cannot end, and takes nothing beside them" {
+@test "a follower names the processes of root that it cannot end, as long as they run" {
     under_sudo
     { wait_until 30 grep -qs 'is in use' out && echo hangs >"$T/conf"; } 3>&- &
     start follow "$T" home/live --state home/state --timeout 3s --reload "! grep -q hangs conf || sh $S/job"
     wait_until 30 eval "quorumfs rollout '$T' | grep 'did not end within 3 s, and process .* could not be ended'"
     each_is_named
-    for content in 1 2; do # the first is what the copy has
-        echo $content >"$T/conf"
-        wait_until 30 eval "quorumfs rollout '$T' | grep 'still runs: process'"
-    done
-    holds home/live/conf '1\n'
+    echo 2 >"$T/conf" # it may be a revocation, so it must not wait
+    becomes copy 2 cat home/live/conf
+    wait_until 30 eval "quorumfs rollout '$T' 2>&1 | tr '\n' ' ' | grep '1 runs it' | grep 'could not be ended'"
     touch end
     wait_until 10 eval "! pgrep -P $job -r S"
     echo 3 >"$T/conf"
-    becomes copy 3 cat home/live/conf
+    wait_until 30 eval "! quorumfs rollout '$T' 2>&1 | grep 'could not be ended'"
     kill "$job"
     job_ends_with 143
 }

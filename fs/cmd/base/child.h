@@ -35,11 +35,12 @@ struct child {
     int status; /* as waitpid(2) tells it, when it has ended */
     /* Between SIGTERM and SIGKILL. CHILD_SURVIVES: it is not ended when the wrapper is killed. */
     int64_t grace_ns;
-    int signals;       /* a signalfd */
-    int wrapper;       /* a socket; -1: it is closed */
-    bool is_abandoned; /* the wrapper was killed, or asks for the end */
-    bool is_released;  /* the wrapper lets the descendants live on */
-    bool is_ended;     /* child_end has run */
+    int signals;             /* a signalfd */
+    int wrapper;             /* a socket; -1: it is closed */
+    bool is_abandoned;       /* the wrapper was killed, or asks for the end */
+    bool is_released;        /* the wrapper lets the descendants live on */
+    struct pid_list daemons; /* that child_end spares */
+    bool is_ended;           /* child_end has run */
     char survivors[ENDING_TEXT_SIZE];
     /* While this is set, child_wait does not let the wrapper end with the status of COMMAND. */
     bool withholds_status;
@@ -75,13 +76,18 @@ struct child_job {
     char survivors[ENDING_TEXT_SIZE];
 };
 
+/* The keeper gets these in the place of a signal's number. */
+enum child_fate {
+    CHILD_RELEASED = 0,           /* COMMAND ends by itself, and what it has started lives on */
+    CHILD_ENDED = -1,             /* it is ended with all its descendants */
+    CHILD_ENDED_BUT_DAEMONS = -2, /* likewise, but for those that have detached themselves */
+};
+
 /* Runs in the new process, and does not return. */
 typedef void (*child_become_cb)(void *data);
 
 /* 0 or an errno. */
 int child_start(struct client *c, child_become_cb become, void *data, struct child_job *job);
-/* With `ends` it ends COMMAND and all its descendants. Without, it waits for COMMAND, and what that
- * has started lives on. */
-void child_finish(struct child_job *job, bool ends);
+void child_finish(struct child_job *job, enum child_fate fate);
 
 #endif

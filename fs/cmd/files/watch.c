@@ -89,7 +89,7 @@ static int run_for_event(struct client *c, const struct event *e)
         return client_fail(c, "cannot start a process: %s", strerror(error));
     while (poll(fds, 2, -1) < 0)
         ;
-    child_finish(&job, fds[0].revents);
+    child_finish(&job, fds[0].revents ? CHILD_ENDED : CHILD_RELEASED);
     close(stop);
     if (*job.survivors)
         return client_fail(c, "\"%s\" goes on with \"%s\" of revision %" PRId64 ": %s", c->run[0],

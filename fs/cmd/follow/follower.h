@@ -1,4 +1,4 @@
-/* What the rounds of follow.c share with attempt.c, hold.c and modes.c. */
+/* What the rounds of follow.c share with attempt.c, hold.c, take.c and modes.c. */
 #ifndef QFS_FS_CMD_FOLLOW_FOLLOWER_H
 #define QFS_FS_CMD_FOLLOW_FOLLOWER_H
 
@@ -57,6 +57,20 @@ void attempt_fini(struct attempt *a);
 void attempt_find_taken_back(struct follower *f, const struct comparison *k, int64_t rev);
 /* Whether the good copy has something that the reload has built. */
 bool attempt_keeps_built(const struct follower *f);
+
+/* ---- take.c ---- */
+
+/* Takes the changes of `k`, or leaves the good copy in use. 0 or an exit status. `for_good`: the
+ * revision is not to be tried again. */
+int take_revision(struct follower *f, struct comparison *k, int64_t rev, bool *for_good);
+/* With --plain, it first makes DIR equal to the good copy, as far as it can, and reloads if that
+ * has changed a name. */
+int take_good(struct follower *f, bool must_reload);
+/* True: the good copy is in use and reloaded. The first failure stays in c->why. */
+bool take_go_back(struct follower *f, const struct comparison *k);
+/* The latest second that clone_outdate has noted since the last call, or 0. */
+int64_t take_restored_second(struct follower *f);
+void take_note_all_changed(struct follower *f); /* for the next reload */
 
 /* ---- modes.c ---- */
 
