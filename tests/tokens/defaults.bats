@@ -101,6 +101,18 @@ group_above() {
     reads etc/conf 78
 }
 
+other_group() {
+    chgrp 77 "$tree/key" && chmod 640 "$tree/key"
+    once --owner root
+    is_closed "$live/key" 0
+    once --owner root:78
+    reads "$live/key" 78
+    chgrp 0 "$tree/key" && once --owner root
+    reads "$live/key" 0
+}
+
+@test "the follower's group does not get the rights of another group, unless --owner names it" { in_each_way other_group; }
+
 closed_later() {
     local stranger='setpriv --reuid 1234 --regid 1234 --clear-groups'
     start --check "! $stranger grep -r secret $PWD/state/*/..?*"
@@ -289,6 +301,40 @@ rolled_back() {
 }
 
 @test "what is rolled back within the delay never arrives" { in_each_way rolled_back mount-links token-plain; }
+
+# Each release removes the one before it, so each held revision has a name that is gone again.
+deploying() {
+    local n=0
+    release() { rm -f src/app.* && n=$((n + 1)) && echo "app.$n" | tee src/index >"src/app.$n" && quorumfs publish src "$tree" >/dev/null; }
+    release
+    start --delay ${DELAY_MS}ms --reload "echo \$(cat index) \$(ls) >>$PWD/loaded"
+    reports '1 runs it'
+    while release; do sleep 0.7; done 3>&- &
+    writer=$! jobs+=("$!")
+    wait_until 60 eval '(($(wc -l <loaded) >= 3))'
+    kill "$writer" && stop
+    same 'loads of no whole release' "$(grep -vxE '(app\.[0-9]+) \1 index' loaded)" ''
+}
+
+@test "on a busy path only whole revisions arrive" { in_each_way deploying mount-links token-plain; }
+
+stopped_for_long() {
+    local held
+    begin_busy
+    echo bad >"$tree/key"
+    wait_until 20 holds_bad
+    stop
+    same 'bad loads before the stop' "$(grep -c bad loaded)" 0
+    echo 2 >"$tree/key" && held=$(epoch_ms)
+    wait_until 20 eval '(($(<"$tree/busy") > held + 2 * DELAY_MS + 5000))'
+    start_delayed
+    has key 2
+    end_busy
+    same 'bad loads' "$(grep -c bad loaded)" 0
+}
+
+# bats test_tags=timed
+@test "what was overwritten during a long stop does not arrive" { in_each_way stopped_for_long mount-plain token-links; }
 
 tried_again() {
     local good retrier

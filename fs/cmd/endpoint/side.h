@@ -31,6 +31,7 @@ struct side {
     mode_t dir_mode;  /* likewise for directories */
     bool
         is_open_to_owner; /* and rights with which the owner can read all, and change directories */
+    bool narrows_group;   /* our group gets no more than others, unless it is the name's own */
     const char *narrowed; /* at last this path gets the mode and owner of `narrow`; may be NULL */
     struct {
         mode_t mode;

@@ -116,6 +116,7 @@ static int compare_revision(struct follower *f, int64_t rev, enum attempt_kind k
                           .new = {.root = -1,
                                   .top = "",
                                   .owner = f->opt.keeps_owners ? NULL : &f->opt.owner,
+                                  .narrows_group = f->opt.has_default_group && !f->opt.file_mode,
                                   .file_mode = f->opt.file_mode,
                                   .dir_mode = f->opt.dir_mode,
                                   .is_open_to_owner = geteuid() != 0}};

@@ -15,9 +15,12 @@
 #include "fs/cmd/follow/follower.h"
 #include "fs/cmd/follow/survey.h"
 #include "store/base/clock.h"
+#include "store/base/units.h"
 
 #define COPY "copy"
 #define RECORD "record"
+
+static const int64_t ROUND_MAX_NS = 5 * SECOND; /* by which a follower that runs may be late */
 
 static const char *place_of(const struct follower *f, const char *name)
 {
@@ -34,9 +37,9 @@ static int cannot_write(const struct follower *f, int error)
 static int64_t key_of(const struct follower *f)
 {
     const struct follow_options *o = &f->opt;
-    const char *text =
-        client_format(f->c, "%s %s %d %u %u %o %o", f->c->words[0], f->mirror.good, o->keeps_owners,
-                      o->owner.uid, o->owner.gid, o->file_mode, o->dir_mode);
+    const char *text = client_format(f->c, "%s %s %d %d %u %u %o %o", f->c->words[0],
+                                     f->mirror.good, o->keeps_owners, o->has_default_group,
+                                     o->owner.uid, o->owner.gid, o->file_mode, o->dir_mode);
 
     return (int64_t)(listing_hash(text, strlen(text)) | 1);
 }
@@ -93,15 +96,12 @@ void hold_clear(struct follower *f)
 
 /* ---- Waiting ---- */
 
-/* Leaving out a name that has gone back to an earlier waiting state could split the change that had
- * brought this state. So a newer revision is held instead, but only once, for the sake of the
- * bound. Returns whether it is. */
-static bool renew(struct follower *f)
+/* Holds a newer revision in place of one that is outdated. On a path where names come and go, each
+ * is outdated soon, so this is done only once. */
+static void renew(struct follower *f)
 {
-    if (f->hold.record.renewals > 0)
-        return false;
-    restart(f, f->hold.record.since_ns, 1);
-    return true;
+    if (f->hold.record.renewals == 0)
+        restart(f, f->hold.record.since_ns, 1);
 }
 
 /* The revision at which the name was first seen as it is now. */
@@ -116,14 +116,13 @@ static int64_t first_seen(struct follower *f, struct comparison *k, const struct
     return state->seen;
 }
 
-/* Finds the changes that are reverted, by whichever command. Returns whether one of these names
- * still differs from the good copy. */
+/* Finds the changes that are reverted, by whichever command. Returns whether there is one. */
 static bool update_standing(struct follower *f, struct comparison *k)
 {
     struct hold *h = &f->hold;
     const bool continues = h->record.rev && h->states.entries;
     struct manifest now = {0};
-    bool has_gone_back = false;
+    bool has_gone_back;
 
     for (size_t i = 0; i < k->changes.n; i++) {
         const char *path = k->changes.list[i].path;
@@ -135,12 +134,20 @@ static bool update_standing(struct follower *f, struct comparison *k)
         else if (held && seen >= held->seen)
             manifest_add(&now, path)->seen = held->seen;
     }
-    for (size_t i = 0; continues && i < k->changes.n; i++)
-        has_gone_back = has_gone_back || (manifest_find(&h->standing, k->changes.list[i].path) &&
-                                          !manifest_find(&now, k->changes.list[i].path));
+    has_gone_back = continues && HASH_COUNT(now.entries) < HASH_COUNT(h->standing.entries);
     manifest_fini(&h->standing);
     h->standing = now;
     return has_gone_back;
+}
+
+/* After a long stop or outage, the held revision may have what was revoked long ago. With --once,
+ * each start follows such a stop. */
+static bool is_overdue(const struct follower *f)
+{
+    const struct hold_record *r = &f->hold.record;
+
+    return r->rev && !f->c->option[CLIENT_ONCE] &&
+           (clock_boottime_ns() - r->held_ns - ROUND_MAX_NS) / 2 > f->opt.delay_ns;
 }
 
 void hold_note_waiting(struct follower *f, struct comparison *k)
@@ -152,12 +159,14 @@ void hold_note_waiting(struct follower *f, struct comparison *k)
     if (h->record.key != key_of(f) || h->record.rev > f->source->seen) {
         hold_fini(h);
         restart(f, f->changed_ns, 0);
+    } else if (is_overdue(f)) {
+        restart(f, h->record.since_ns, 0);
     } else if (!h->is_loaded) {
         save(f);
     }
     h->is_loaded = true;
     if (update_standing(f, k))
-        (void)renew(f);
+        renew(f);
 }
 
 /* If the newest revision is due soon enough, no state that it has replaced needs to arrive. */
@@ -239,33 +248,56 @@ int hold_open(struct follower *f, struct side *out)
 
 /* ---- Taking it ---- */
 
-/* It counts as rolled back if the source cannot tell. */
-static bool is_rolled_back(struct follower *f, const char *path)
+/* The oldest revision to which the name has been rolled back since the hold, if that takes a held
+ * change back. 0: there is none; -1: the source cannot tell. */
+static int64_t rolled_back_to(struct follower *f, const char *path)
 {
     struct source *s = f->source;
     struct store_rollbacks found = {0};
 
-    return !s->kind->find_rollbacks(s, path, f->hold.record.rev, s->seen, &found) ||
-           (found.first_to && found.first_to < f->hold.record.rev);
+    if (!s->kind->find_rollbacks(s, path, f->hold.record.rev, s->seen, &found))
+        return -1;
+    return found.first_to < f->hold.record.rev ? found.first_to : 0;
 }
 
-/* Spares what is reverted, also if it has been changed again since. Returns whether the log had to
- * tell that of some name. A directory's log has all that is in it, so it must not keep back the
- * directory, or a mode that protects it. */
+/* Whether the good copy lacks no change of the name up to that revision. */
+static bool is_good_up_to(struct follower *f, const char *path, int64_t rev)
+{
+    struct store_rollbacks found = {0};
+
+    return f->source->kind->find_rollbacks(f->source, path, mirror_revision(&f->mirror), rev,
+                                           &found) &&
+           !found.changed;
+}
+
+/* Repeats the rollbacks on the held changes, by sparing names. False: that would split a change,
+ * since a name has gone back to a state that neither copy has. Nothing else is ever left out. A
+ * directory's log has all that is in it, so it counts only for one that is reverted itself. */
 static bool spare_rolled_back(struct follower *f, struct changes *changes)
 {
-    const bool has_rollback = is_rolled_back(f, f->source->path);
-    bool has_found = false;
-
+    if (!rolled_back_to(f, f->source->path))
+        return true;
     for (size_t i = 0; i < changes->n; i++) {
         struct change *x = &changes->list[i];
+        const bool stands = manifest_find(&f->hold.standing, x->path);
+        const int64_t to = stands && x->type == S_IFDIR && x->kind != CHANGE_REMOVED
+                               ? 0
+                               : rolled_back_to(f, x->path);
 
-        x->spared = !manifest_find(&f->hold.standing, x->path);
-        if (!x->spared && has_rollback && (x->type != S_IFDIR || x->kind == CHANGE_REMOVED) &&
-            is_rolled_back(f, x->path))
-            x->spared = has_found = true;
+        if (to < 0 || (to > 0 && !is_good_up_to(f, x->path, to)))
+            return false;
+        x->spared = to > 0;
     }
-    return has_found;
+    return true;
+}
+
+/* Whether a change that is to be taken has been reverted by other means than a rollback. */
+static bool has_reverted(const struct follower *f, const struct changes *changes)
+{
+    for (size_t i = 0; i < changes->n; i++)
+        if (!changes->list[i].spared && !manifest_find(&f->hold.standing, changes->list[i].path))
+            return true;
+    return false;
 }
 
 static char *cut_last_name(char *path)
@@ -327,7 +359,11 @@ int hold_sift(struct follower *f, struct comparison *k)
 {
     int status;
 
-    if (spare_rolled_back(f, &k->changes) && renew(f)) {
+    if (!spare_rolled_back(f, &k->changes))
+        restart(f, f->hold.record.since_ns, f->hold.record.renewals);
+    else if (has_reverted(f, &k->changes))
+        renew(f);
+    if (!f->hold.record.rev) {
         compare_fini(k);
         return 0;
     }

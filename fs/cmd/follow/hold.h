@@ -22,7 +22,7 @@ struct hold_record {
     int64_t rev;      /* that is held; 0: none */
     int64_t held_ns;  /* since when */
     int64_t sum;      /* edits_sum of its copy */
-    int64_t renewals; /* after rollbacks */
+    int64_t renewals; /* after a change was reverted */
 };
 
 struct hold {

@@ -10,6 +10,7 @@ struct follow_options {
     int64_t delay_ns;
     bool keeps_owners; /* those of the tree; else all names get `owner` */
     struct owner owner;
+    bool has_default_group;     /* nobody has chosen the group of `owner` */
     mode_t file_mode, dir_mode; /* 0: that of the tree */
     bool preserves;
 
