@@ -476,6 +476,7 @@ tokens() { quorumfs token "$@" --mount "$M1"; }
 
 @test "a secret that goes to an open file closes it, as -o does" {
     one_with_tls
+    mkdir "$M1/conf"
     install -m 644 /dev/null token
     tokens create t --read conf >token
     same mode "$(stat -c %a token)" 600
@@ -581,8 +582,9 @@ tokens() { quorumfs token "$@" --mount "$M1"; }
     install -d -m 700 -o 1234 "$M1/private"
     install -d -o 1234 "$M1/private/keys" live
     install -m 644 /dev/null "$M1/private/keys/key"
-    says 0 'use --mode, or put "keys" into a private directory' follows private/keys keys
-    is_quiet follows private/keys keys --mode 600
+    is_quiet follows private/keys keys
+    same 'mode of the copy' "$(stat -Lc %a keys/..data)" 700
+    follows private/keys keys --mode 600
     same mode "$(stat -Lc %a keys/key)" 600
 
     install -m 644 /dev/null "$M1/private/top"

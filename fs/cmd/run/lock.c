@@ -301,7 +301,7 @@ static void *watch_lock(void *data)
         l->answers++;
     }
     /* A loss fails a close that waits, so it may be the very reason why the job has ended. */
-    if (poll(fds, 2, 0) > 0)
+    if (poll(fds, 3, 0) > 0 && (fds[0].revents || fds[1].revents))
         l->lost = true;
     return NULL;
 }

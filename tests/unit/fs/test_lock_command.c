@@ -76,7 +76,8 @@ int __wrap_poll(struct pollfd *fds, nfds_t n, int timeout_ms)
     return __real_poll(fds, n, 0);
 }
 
-int __wrap_child_run(struct client *c, int held, bool guarded, child_keep_cb keep, void *data)
+int __wrap_child_run(struct client *c, const int held[CHILD_HELD_MAX], int64_t grace_ns,
+                     child_keep_cb keep, void *data)
 {
     return keep(&(struct child){0}, data);
 }
@@ -89,9 +90,10 @@ bool __wrap_child_wait(struct child *child, int64_t ns)
     return waited_ns > SESSION_TTL_S * SECOND * 10;
 }
 
-void __wrap_child_end(struct child *child, int64_t grace_ns)
+bool __wrap_child_end(struct child *child)
 {
     ended_ns = waited_ns;
+    return true;
 }
 
 #pragma GCC diagnostic pop
