@@ -37,6 +37,7 @@ void seen_fini(struct replica *r);
 /* A reader lives, and asks to be forgotten after so many seconds, or with 0 never. Other readers
  * could forge what they pass on, so only its own word (`direct`) can make that time shorter. */
 void seen_note(struct replica *r, uint32_t id, uint32_t forget_after_s, bool direct);
+bool seen_is_away(struct replica *r, uint32_t id); /* it has missed a call, and is not back */
 void seen_beat(struct replica *r, int64_t now_ns);
 
 #endif

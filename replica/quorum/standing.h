@@ -59,7 +59,6 @@ struct standing_member {
     bool installing;         /* it needs a copy of the database, or is fetching one */
     bool unable;             /* its database is damaged, its disk is full or stalls, or it hears no leader */
     bool damaged;            /* the first of these */
-    bool unfollowed;         /* no follower reports to its mount; false if its release does not say */
     enum standing_rewrite rewrite;
     struct disk_room room;   /* DISK_PLENTY if its release does not say */
     int64_t heard_ns;        /* when it said so; 0: never */

@@ -247,10 +247,10 @@ is_unreachable() { grep -q unreachable "$M1/.quorum/members/$1/state"; }
     member_pause 3
     wait_until 30 is_unreachable 3
     for way in publish publish_by_token; do
-        fails_with 'member 3 is slow or paused' "$way" --wait --undo --timeout 3s
+        fails_with 'machine 3 is slow or paused' "$way" --wait --undo --timeout 3s
         holds "$M1/$T/conf" '1\n'
     done
-    fails_with 'member 3 is slow or paused' quorumfs rollback "$M1/$T" --wait --timeout 3s
+    fails_with 'machine 3 is slow or paused' quorumfs rollback "$M1/$T" --wait --timeout 3s
     echo 1 >"$M1/$T/conf"
     publish --wait --undo >"$S/said" 2>&1 3>&- &
     waiter=$!
@@ -278,16 +278,81 @@ is_unreachable() { grep -q unreachable "$M1/.quorum/members/$1/state"; }
     wait_all_follow
 }
 
-# bats test_tags=timed
-@test "--wait waits for a paused reader, and not for a member that has been silent for a minute" {
-    start_canary
-    echo 2 >"$S/src/conf"
-    member_pause r1
-    fails_with 'a machine is slow or paused' publish --wait --timeout 1s
-    member_resume r1
+# bats test_tags=slow
+@test "--wait goes on beside paused machines that have no canary of these files" {
+    local way
+    hand_over 1
+    quorumfs publish "$S/src" "$M1/$T.other"
+    mkdir "$S/other"
+    quorumfs token create "$T" --publish "$T" -o "$S/token" --mount "$M1" 2>/dev/null
+    follow 1
+    follow 3 --delay 1h
+    T=$T.other S=$S/other follow 3
+    becomes followers '2 0 0 0 0' counts
+    T=$T.other becomes "of other files" '1 0 0 0 0' counts
     member_pause 3
-    wait_until 90 eval "! grep -q late\$ '$M1/.quorum/followers'"
-    echo 3 >"$S/src/conf"
+    member_pause r1
+    for way in publish publish_by_token; do
+        echo "$way" >"$S/src/conf"
+        "$way" --wait --undo --timeout 4s
+    done
+    fails_with 'machine 3 is slow or paused' publish --now --wait --timeout 1s
+    member_resume 3
+    wait_all_follow
+}
+
+# bats test_tags=slow
+@test "--wait ends when the machine of a paused canary is found to be down" {
+    local waiter
+    start_canary
+    member_pause 3
+    within 60 "$QUORUMFS" publish "$S/src" "$M1/$T" --wait --undo --timeout 1h >"$S/said" 2>&1 3>&- &
+    waiter=$!
+    wait_until 30 grep -q typo "$S/live1/conf"
+    member_kill 3
+    ! wait "$waiter" || false
+    grep 'was not taken in time, and revision .* has undone it' "$S/said"
+    members_start 3
+    wait_all_follow
+}
+
+# bats test_tags=slow
+@test "--wait waits for the canary of a paused reader, and not for that of a stopped one" {
+    local way waiter id
+    id=$(reader_id r1)
+    follow 1
+    follow r1 --check '! grep typo conf'
+    quorumfs token create "$T" --publish "$T" -o "$S/token" --mount "$M1" 2>/dev/null
+    becomes followers '2 0 0 0 0' counts
+    echo typo >"$S/src/conf"
+    member_pause r1
+    for way in publish publish_by_token; do # a parent drops its silent child after 5 s
+        fails_with "machine $id is slow or paused" "$way" --wait --undo --timeout 6s
+        holds "$M1/$T/conf" '1\n'
+    done
+    publish --wait --undo >"$S/said" 2>&1 3>&- &
+    waiter=$!
+    wait_until 30 grep -q typo "$S/live1/conf"
+    member_resume r1
+    ! wait "$waiter" || false
+    grep 'was refused, and revision .* has undone it' "$S/said"
+
+    becomes "after the undo" '2 0 0 0 0' counts
+    readers_end r1
+    echo 2 >"$S/src/conf"
+    publish --wait --timeout 4s
+    readers_start r1
+}
+
+# bats test_tags=timed
+@test "--wait does not wait for machines that have been silent for a minute" {
+    start_canary
+    follow r1
+    becomes followers '3 0 0 0 0' counts
+    member_pause r1
+    member_pause 3
+    wait_until 90 eval "! grep -qw late '$M1/.quorum/followers'"
+    echo 2 >"$S/src/conf"
     publish --wait --timeout 5s
     member_resume 3
     wait_all_follow

@@ -90,7 +90,7 @@ forbid_text 'fuse_reply_(open|create)\(' 'fs/mount/host/opened\.c|fs/mount/inoti
 # Only replica/tokens/report.c knows the fields of a follower's report. The functions in `others`
 # have tabs for other reasons: the masking of bytes, the file `parts`, the output of a check, and a
 # member's file of absent followers.
-others='add_reports|reports_forget|filter_token|one_line|key_length|append_(key|connection|reports)|replica_forget_follower|take_report|tend_lost'
+others='status_poll_add_reports|reports_forget|filter_token|one_line|key_length|append_(key|connection|reports)|replica_forget_follower|take_report|tend_lost'
 for file in replica/fleet/{delays,reports,status_poll}.c replica/tokens/{absent,tell}.c fs/service/request/filter.c \
     fs/mount/control/{delays,readers}.c fs/cmd/files/{pending,reports,rollout}.c fs/cmd/follow/{follow,mounted,remote}.c; do
     [ ! -e "$file" ] || awk -v others="[ *]($others)[(]" '

@@ -5,7 +5,6 @@
 #include "fs/cmd/endpoint/patience.h"
 #include "fs/cmd/files/reports.h"
 #include "fs/cmd/files/trust.h"
-#include "store/store.h"
 
 struct json_object;
 
@@ -18,10 +17,8 @@ struct rollout {
     struct follower_reports known; /* all that have answered since rollout_begin */
     int64_t rev;                   /* that they are to run */
     size_t n[FOLLOWER_STATES];
-    int64_t due_in_s; /* of the last one that is due */
-    /* The machines that were late at rollout_begin, and have not answered since; 0: any. */
-    int64_t late[STORE_MEMBERS_MAX + 1];
-    size_t n_late;
+    int64_t due_in_s;   /* of the last one that is due */
+    bool may_lack_some; /* as in `known`, at each question since rollout_begin */
 };
 
 /* These return 0 or an exit status. */
@@ -29,7 +26,7 @@ struct rollout {
 /* Asks who follows. Called before a change, it shows who stops answering afterwards. */
 int rollout_begin(struct client *c, const char *path, const struct trust *trust, struct rollout *r);
 /* Waits until all followers of trusted users run `rev`; without --now only those without a
- * delay. It also waits for slow machines, which may have such followers. It fails at the first
+ * delay. It also waits for such followers on slow machines. It fails at the first
  * refusal, when the time is over, if nobody runs `rev` in the end, and at SIGINT, SIGTERM or
  * SIGHUP. `is_new`: `rev` has just changed the path; followers with tokens that it has not changed
  * do not count. */
