@@ -237,6 +237,7 @@ start_canary() {
     becomes followers '2 0 0 0 0' counts
     echo typo >"$S/src/conf"
 }
+members_hear_all() { awk -F '\t' 'NF == 2 { exit 1 }' "$QFS_ROOT"/m[123]/.quorum/followers; }
 publish_by_token() { quorumfs publish "$S/src" "$T" --token-file "$S/token" "$@"; }
 is_unreachable() { grep -q unreachable "$M1/.quorum/members/$1/state"; }
 
@@ -320,6 +321,7 @@ is_unreachable() { grep -q unreachable "$M1/.quorum/members/$1/state"; }
 @test "--wait waits for the canary of a paused reader, and not for that of a stopped one" {
     local way waiter id
     id=$(reader_id r1)
+    wait_until 30 members_hear_all
     follow 1
     follow r1 --check '! grep typo conf'
     quorumfs token create "$T" --publish "$T" -o "$S/token" --mount "$M1" 2>/dev/null
