@@ -318,6 +318,31 @@ deploying() {
 
 @test "on a busy path only whole revisions arrive" { in_each_way deploying mount-links token-plain; }
 
+refusing() {
+    start --delay ${DELAY_MS}ms --check '! grep bad key'
+    reports '1 runs it'
+    keep_busy "$tree/busy"
+    echo bad >"$tree/key"
+    reports '1 refused'
+    for _ in 1 2 3; do
+        wait_until 10 eval "((\$(<'$tree/busy') > $(epoch_ms)))"
+        fails_with '1 refused' quorumfs rollout "$tree"
+    done
+    echo 2 >"$tree/key"
+    "$QUORUMFS" follow "$tree" canary &>>"$S/out" 3>&- &
+    jobs+=("$!")
+    wait_until 30 test -e canary/key
+    echo 3 >src/key
+    quorumfs publish src "$tree" --exclude busy --wait --undo "${remote[@]}"
+    has key 3
+    wait_until 30 quorumfs rollout "$tree"
+    kill "$writer" && stop
+}
+
+@test "rollout fails while the changes of a busy path are refused, but the fix is not undone" {
+    in_each_way refusing mount-links token-plain
+}
+
 stopped_for_long() {
     local held
     begin_busy
