@@ -267,6 +267,18 @@ static void suggest_for_config(const struct line *l)
 
 /* ---- Words, options and their values ---- */
 
+/* The static program cannot list those of other name services. */
+static void offer_local_users(const struct line *l)
+{
+    FILE *file = fopen("/etc/passwd", "re");
+
+    if (!file)
+        return;
+    for (const struct passwd *user; (user = fgetpwent(file));)
+        offer_name(l, user->pw_name, strlen(user->pw_name));
+    fclose(file);
+}
+
 /* `kind` is what the table calls a word or a value. */
 static void suggest_kind(const struct line *l, const char *kind)
 {
@@ -287,8 +299,7 @@ static void suggest_kind(const struct line *l, const char *kind)
         else if (islower((unsigned char)*kind))
             offer_list(l, kind);
         else if (!strcmp(kind, "USER"))
-            for (const struct passwd *user; (user = getpwent());)
-                offer_name(l, user->pw_name, strlen(user->pw_name));
+            offer_local_users(l);
         else if (strcmp(kind, "TOKEN") != 0 || strcmp(l->words[0], "create") != 0)
             offer_from_mounts(*l, kind);
     }
