@@ -376,8 +376,14 @@ old_checkout() {
     same 'that copy' "$(q get app/.git/config)" old
     q publish src/.git app/.git
     same 'one that is named' "$(q get app/.git/config)" hunter2
-    echo main >src/.git/HEAD
+    mkdir -p src/.git/{logs,refs/heads/fix}
+    echo main | tee src/.git/{HEAD,refs/heads/fix/config}
+    echo 'pull https://ci:hunter3@host/repo' >src/.git/logs/HEAD
     q publish src app
+    ends_with 4 'there is no' q get app/.git/logs/HEAD
+    mv src/conf conf
+    fails_with 'has no file to publish' q publish src app
+    mv conf src/conf
     same 'its other files' "$(q get app/.git/HEAD)" main
     mv src/.git src/git
     q publish src app
