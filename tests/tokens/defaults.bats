@@ -113,6 +113,14 @@ other_group() {
 
 @test "the follower's group does not get the rights of another group, unless --owner names it" { in_each_way other_group; }
 
+@test "a setgid directory names the group too" {
+    chgrp 77 "$M1/$T/nginx/conf" && chmod 640 "$M1/$T/nginx/conf"
+    install -d -m 2755 -o 54321 -g 77 live
+    invite --only "$T/nginx"
+    stranger follow "$T/nginx" live --plain --once --state state --token-file line
+    reads live/conf 77
+}
+
 closed_later() {
     local stranger='setpriv --reuid 1234 --regid 1234 --clear-groups'
     start --check "! $stranger grep -r secret $PWD/state/*/..?*"
@@ -318,6 +326,29 @@ deploying() {
 
 @test "on a busy path only whole revisions arrive" { in_each_way deploying mount-links token-plain; }
 
+# The rollback does not touch `c`, which has been set back already. A name that has come and gone
+# has used up the one renewal that needs no rollback.
+reverted_in_part() {
+    local good
+    echo 0 | tee "$tree"/{a,c} && begin_busy && good=$(<"$M1/.quorum/revision")
+    touch "$tree/passing"
+    wait_until 20 eval 'test -e "$(is_held)/passing"'
+    echo bad | tee "$tree"/{a,c} && rm "$tree/passing"
+    wait_until 20 holds_bad
+    stop
+    echo 0 >"$tree/c"
+    quorumfs rollback "$tree/a" "$good" && rm "$tree/leaver"
+    start_delayed
+    wait_until 60 test ! -e "$live/leaver"
+    end_busy
+    same 'bad loads' "$(grep -c bad loaded)" 0
+}
+
+# bats test_tags=timed
+@test "nothing arrives of a change that was partly reverted, and then rolled back" {
+    in_each_way reverted_in_part mount-plain token-links
+}
+
 refusing() {
     start --delay ${DELAY_MS}ms --check '! grep bad key'
     reports '1 runs it'
@@ -344,14 +375,13 @@ refusing() {
 }
 
 stopped_for_long() {
-    local held
     begin_busy
     echo bad >"$tree/key"
     wait_until 20 holds_bad
     stop
     same 'bad loads before the stop' "$(grep -c bad loaded)" 0
-    echo 2 >"$tree/key" && held=$(epoch_ms)
-    wait_until 20 eval '(($(<"$tree/busy") > held + 2 * DELAY_MS + 5000))'
+    echo 2 >"$tree/key"
+    wait_until 20 eval "((\$(<'$tree/busy') > $(epoch_ms) + 2 * DELAY_MS + 5000))"
     start_delayed
     has key 2
     end_busy

@@ -100,6 +100,15 @@ static bool is_small(struct plain *p, const struct changes *changes)
     return dir_watch_read(&p->watch, &p->manifest) && !p->watch.touched.entries;
 }
 
+/* A user's files get the group of a setgid DIR, which was chosen as one of --owner is. */
+static bool narrows_group(const struct follower *f)
+{
+    struct stat st;
+
+    return f->opt.has_default_group && !f->opt.file_mode &&
+           (geteuid() == 0 || stat(f->c->words[1], &st) || !(st.st_mode & S_ISGID));
+}
+
 static int compare_revision(struct follower *f, int64_t rev, enum attempt_kind kind,
                             struct attempt *a)
 {
@@ -116,7 +125,7 @@ static int compare_revision(struct follower *f, int64_t rev, enum attempt_kind k
                           .new = {.root = -1,
                                   .top = "",
                                   .owner = f->opt.keeps_owners ? NULL : &f->opt.owner,
-                                  .narrows_group = f->opt.has_default_group && !f->opt.file_mode,
+                                  .narrows_group = narrows_group(f),
                                   .file_mode = f->opt.file_mode,
                                   .dir_mode = f->opt.dir_mode,
                                   .is_open_to_owner = geteuid() != 0}};

@@ -96,11 +96,23 @@ void hold_clear(struct follower *f)
 
 /* ---- Waiting ---- */
 
-/* Holds a newer revision in place of one that is outdated. On a path where names come and go, each
- * is outdated soon, so this is done only once. */
+/* The oldest revision to which the name has been rolled back since the hold, if that takes a held
+ * change back. 0: there is none; -1: the source cannot tell. */
+static int64_t rolled_back_to(struct follower *f, const char *path)
+{
+    struct source *s = f->source;
+    struct store_rollbacks found = {0};
+
+    if (!s->kind->find_rollbacks(s, path, f->hold.record.rev, s->seen, &found))
+        return -1;
+    return found.first_to < f->hold.record.rev ? found.first_to : 0;
+}
+
+/* Holds a newer revision in place of one with a change that is reverted. On a path where names come
+ * and go, each has one soon. So without a rollback, this is done only once. */
 static void renew(struct follower *f)
 {
-    if (f->hold.record.renewals == 0)
+    if (f->hold.record.renewals == 0 || rolled_back_to(f, f->source->path))
         restart(f, f->hold.record.since_ns, 1);
 }
 
@@ -247,18 +259,6 @@ int hold_open(struct follower *f, struct side *out)
 }
 
 /* ---- Taking it ---- */
-
-/* The oldest revision to which the name has been rolled back since the hold, if that takes a held
- * change back. 0: there is none; -1: the source cannot tell. */
-static int64_t rolled_back_to(struct follower *f, const char *path)
-{
-    struct source *s = f->source;
-    struct store_rollbacks found = {0};
-
-    if (!s->kind->find_rollbacks(s, path, f->hold.record.rev, s->seen, &found))
-        return -1;
-    return found.first_to < f->hold.record.rev ? found.first_to : 0;
-}
 
 /* Whether the good copy lacks no change of the name up to that revision. */
 static bool is_good_up_to(struct follower *f, const char *path, int64_t rev)
