@@ -72,7 +72,9 @@ owners() {
 closed() {
     chgrp 77 "$tree/.." "$tree/d" && chmod 750 "$tree/.." "$tree/d"
     once
-    same mode "$(stat -Lc %a "$live/d")" 750
+    expected="$uid 700" # the follower's group must not get the rights of group 77
+    [ "$uid-$layout" != 0-links ] || expected='77 750'
+    same 'group and mode' "$(stat -Lc '%g %a' "$live/d")" "$expected"
 }
 
 @test "a closed directory stays closed" { in_each_way closed; }
@@ -163,6 +165,7 @@ coming_and_going() {
 
 @test "the directories on the way to a token's paths keep their modes, and a vanished path blocks no other" {
     chmod 700 "$M1/$T/db"
+    chgrp 54321 "$M1/$T/db" # the follower's, so that the copy has the group's rights too
     invite --only "$T/nginx" --only "$T/db/password"
     start_stranger follow "$T" live --line line
     has db/password hunter2
