@@ -106,7 +106,8 @@ end_when_idle() {
     compact_all
     subscribe "${FAILS_AT_B[@]}" "$S/failed"
     wait_until 10 grep "^$(rev) " "$S/state.idle"
-    echo x >other
+    # A compaction ends all streams unless the daemon has read the events before it.
+    { echo x >other && within 10 head -1; } <"$MNT/.quorum/watch/$t/.events"
     rev >"$MNT/.quorum/compact"
     echo b >topic/b
     exits sub 7
