@@ -124,6 +124,22 @@ each_is_named() {
     all_are_ended
 }
 
+# The kernel hangs up an orphaned process group with a stopped process when its last link to another
+# group of the session ends.
+@test "the end of watch's command sends no SIGHUP to a stopped process beside it" {
+    echo 'until [ "$(ps -o pgid= -p $PPID)" != "$(ps -o pgid= -p $$)" ]; do sleep 0.05; done; echo >ran; exit 1' >handler
+    cat >script <<END
+sleep 600 & kill -STOP \$!
+until grep -q stopped /proc/\$!/status; do sleep 0.05; done
+"$QUORUMFS" watch "$T" --since $(($(rev) - 1)) -- sh $S/handler
+grep State /proc/\$!/status >state
+kill -9 \$!
+END
+    within 30 env --default-signal=HUP setsid -w sh script 3>&- || true
+    [ -e ran ]
+    grep stopped state
+}
+
 @test "follow ends a check that takes too long" {
     start follow --once "$T" live --timeout 3s --check "sh $S/job"
     job_ends_with 1

@@ -39,6 +39,7 @@ struct child {
     int wrapper;             /* a socket; -1: it is closed */
     bool is_abandoned;       /* the wrapper was killed, or asks for the end */
     bool is_released;        /* the wrapper lets the descendants live on */
+    pid_t session;           /* the wrapper's, if the keeper has left it */
     struct pid_list daemons; /* that child_end spares */
     bool is_ended;           /* child_end has run */
     char survivors[ENDING_TEXT_SIZE];

@@ -56,8 +56,8 @@ struct pid_list {
 void pid_list_add(struct pid_list *list, pid_t pid);
 /* Adds the descendants of this process, without the `spared` ones and theirs. */
 void pid_list_add_descendants(struct pid_list *list, const struct pid_list *spared);
-/* Adds the orphans that this process has adopted, and that are in another session. */
-void pid_list_add_daemons(struct pid_list *list, pid_t command);
+/* Adds the orphans that this process has adopted, and that have left `session`. */
+void pid_list_add_daemons(struct pid_list *list, pid_t command, pid_t session);
 
 /* Adds the processes of the command that have not ended yet. */
 typedef void (*ending_find_cb)(void *data, struct pid_list *list);
