@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "replica/tokens/caller_internal.h"
+#include "replica/caller/caller_internal.h"
 #include "replica/tokens/server.h"
 #include "tests/fuzz/fuzz.h"
 

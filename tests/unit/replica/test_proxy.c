@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "replica/tokens/proxy.h"
+#include "replica/caller/proxy.h"
 #include "store/base/err.h"
 
 static void no_proxy_names_domains_addresses_and_networks(void **state)

@@ -1,9 +1,9 @@
 /* Makes the TLS connection of a machine with a token: directly, or through an HTTP proxy. It does
  * not check who has answered. */
-#ifndef QFS_REPLICA_TOKENS_DIAL_H
-#define QFS_REPLICA_TOKENS_DIAL_H
+#ifndef QFS_REPLICA_CALLER_DIAL_H
+#define QFS_REPLICA_CALLER_DIAL_H
 
-#include "replica/tokens/caller.h"
+#include "replica/caller/caller.h"
 #include "replica/tokens/talk.h"
 
 struct dial_request {

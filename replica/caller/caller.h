@@ -3,8 +3,8 @@
  * They return 0 or an error, with a sentence in `why`. After an error the connection is closed.
  * QE_NOENT: the member does not know the token. QE_ACCES: the path is outside the token's paths.
  * QE_INTR: a signal has come, or `cancel_fd` has become readable. */
-#ifndef QFS_REPLICA_TOKENS_CALLER_H
-#define QFS_REPLICA_TOKENS_CALLER_H
+#ifndef QFS_REPLICA_CALLER_CALLER_H
+#define QFS_REPLICA_CALLER_CALLER_H
 
 #include "replica/tokens/access_token.h"
 #include "replica/tokens/listing.h"

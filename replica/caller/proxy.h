@@ -1,7 +1,7 @@
 /* HTTP proxies: what HTTPS_PROXY and NO_PROXY say, and the request CONNECT (RFC 9110, 9.3.6).
  * Nothing here touches the network. No text for users has the proxy's user or password. */
-#ifndef QFS_REPLICA_TOKENS_PROXY_H
-#define QFS_REPLICA_TOKENS_PROXY_H
+#ifndef QFS_REPLICA_CALLER_PROXY_H
+#define QFS_REPLICA_CALLER_PROXY_H
 
 #include "replica/net/address.h"
 #include "store/base/buf.h"

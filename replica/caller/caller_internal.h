@@ -1,8 +1,8 @@
 /* What caller.c shares with copy.c, which keeps the follower's listing. */
-#ifndef QFS_REPLICA_TOKENS_CALLER_INTERNAL_H
-#define QFS_REPLICA_TOKENS_CALLER_INTERNAL_H
+#ifndef QFS_REPLICA_CALLER_CALLER_INTERNAL_H
+#define QFS_REPLICA_CALLER_CALLER_INTERNAL_H
 
-#include "replica/tokens/caller.h"
+#include "replica/caller/caller.h"
 #include "replica/tokens/talk.h"
 #include "replica/tokens/tokens.pb-c.h"
 
