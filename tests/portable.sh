@@ -39,7 +39,7 @@ join_as() {
     # shellcheck disable=SC2016
     timeout 120 chroot --userspec="$1:$1" "$root" env PATH=/usr/local/bin:/usr/bin sh -euc '
         mkdir "/tmp/$1" && cd "/tmp/$1"
-        quorumfs init data --join "$2" --listen "localhost:$3"
+        quorumfs join data "$2" --listen "localhost:$3"
         quorumfs mount data mnt
         [ "$(cat mnt/shared/greeting)" = hello ]
         echo "$1" >"mnt/shared/$3"
@@ -49,7 +49,7 @@ join_as() {
         echo >"mnt/.quorum/txn/$3/commit"
         [ "$(tar xO "shared/packed.$3" <mnt/.quorum/tar/head/shared.tar)" = packed ]
         grep -q "\"closed\": \"yes\"" mnt/.quorum/status.json' \
-        sh "$1" "$("$quorumfs" invite "$first/mnt")" $((++port))
+        sh "$1" "$("$quorumfs" member add --mount "$first/mnt")" $((++port))
     [ "$(cat "$first/mnt/shared/$port")" = "$1" ]
 }
 

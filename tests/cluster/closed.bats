@@ -22,7 +22,7 @@ all_have_keys() { [ "$(for id in $(members); do key_of "$id"; done | sort -u | g
 # joins N LINE: makes the directory of a new member.
 joins() {
     local port=$(next_ports)
-    run within 30 "$QUORUMFS" init "$QFS_ROOT/d$1" --join "$2" --listen "127.0.0.1:$port"
+    run within 30 "$QUORUMFS" join "$QFS_ROOT/d$1" "$2" --listen "127.0.0.1:$port"
 }
 
 @test "an open cluster is closed while programs write" {
@@ -46,7 +46,7 @@ joins() {
     local line address=$(cat "$QFS_ROOT/m1/.quorum/members/1/address")
     joins 4 "$address"
     [[ $status != 0 && $output == *'this cluster needs TLS'* ]]
-    line=$("$QUORUMFS" invite "$QFS_ROOT/m1")
+    line=$("$QUORUMFS" member add --mount "$QFS_ROOT/m1")
     echo "revoke $(cut -d' ' -f1 "$QFS_ROOT/m1/.quorum/invitations")" >"$QFS_ROOT/m1/.quorum/invitations"
     joins 4 "$line"
     [[ $status != 0 && $output == *'its join token is not known here'* ]]
@@ -56,7 +56,7 @@ joins() {
 }
 
 @test "a machine joins by one line, once" {
-    local line=$("$QUORUMFS" invite "$QFS_ROOT/m2" --for 10m)
+    local line=$("$QUORUMFS" member add --mount "$QFS_ROOT/m2" --for 10m)
     mkdir "$QFS_ROOT/m4"
     joins 4 " '$line'
 "

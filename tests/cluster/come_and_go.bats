@@ -32,7 +32,7 @@ teardown() {
 
 q() { within 60 "$QUORUMFS" "$@" 3>&-; }
 has() { [[ $1 == *"$2"* ]] || fail "expected '$2' in '$1'"; }
-again() { as_host "$R" "$QUORUMFS" init "$QFS_ROOT/d$R" --join "$1" --replace --feeds 0 2>&1; }
+again() { as_host "$R" "$QUORUMFS" join "$QFS_ROOT/d$R" "$1" --replace --feeds 0 2>&1; }
 names() { cut -d' ' -f2 "$M/.quorum/readers" | paste -sd' '; }
 away_for() { awk -v id="$1" '$1 == id {print $3}' "$M/.quorum/readers-seen"; }
 is_away_for() { (($(away_for "$1") >= $2)); }
@@ -44,7 +44,7 @@ restore() {
     cp "$M/.quorum/snapshot.db" "$QFS_ROOT/$A.db"
     member_end "$A"
     rm -r "$QFS_ROOT/d$A"
-    q init "$QFS_ROOT/d$A" --from "$QFS_ROOT/$A.db" --listen "$listen" >/dev/null
+    q restore "$QFS_ROOT/$A.db" "$QFS_ROOT/d$A" --listen "$listen" >/dev/null
     members_start "$A"
     write_on "$A" f "${1:-two}"
 }
@@ -67,7 +67,7 @@ restore() {
     file_is "$R" f one
 
     new=$(reader_line)
-    fails_with 'another init is replacing it' flock "$QFS_ROOT/d$R" "$QUORUMFS" init "$QFS_ROOT/d$R" --join "$new" --replace
+    fails_with 'another init is replacing it' flock "$QFS_ROOT/d$R" "$QUORUMFS" join "$QFS_ROOT/d$R" "$new" --replace
     has "$(again "$new")" 'the running reader stops now'
     on "$R" daemon_gone 1
     umount -l "$QFS_ROOT/m$R"
@@ -77,9 +77,9 @@ restore() {
     same "what is left" "$(compgen -G "$QFS_ROOT/d$R/next*")" ''
     same "readers" "$(names)" "$R"
 
-    fails_with "works only for a reader" q init "$QFS_ROOT/d$A" --join "$new" --replace
-    fails_with 'needs --join with a join token for readers' q init "$QFS_ROOT/d$R" --join "$(q invite "$M")" --replace
-    fails_with 'has a cluster already' q init "$QFS_ROOT/d$R" --join "$new"
+    fails_with "works only for a reader" q join "$QFS_ROOT/d$A" "$new" --replace
+    fails_with 'needs --join with a join token for readers' q join "$QFS_ROOT/d$R" "$(q member add --mount "$M")" --replace
+    fails_with 'has a cluster already' q join "$QFS_ROOT/d$R" "$new"
 }
 
 # bats test_tags=slow
@@ -89,7 +89,7 @@ restore() {
     line=$(reader_line --uses 9)
     again "$line"
     for point in join.committed=crash@1 successor.wiped=crash@1 successor.move=crash@{1,2,3,4}; do
-        q remove "$R" --mount "$M"
+        q member remove "$R" --mount "$M"
         QUORUMFS_FAILPOINTS=replica.$point run again "$line"
         [ "$status" != 0 ] || fail "no crash at $point"
         again "$line"
@@ -262,7 +262,7 @@ setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
     readers_end "$R"
 
     echo 'forget-after = 3h' >>"$QFS_ROOT/d$R/quorumfs.conf"
-    q remove "$R" --mount "$M"
+    q member remove "$R" --mount "$M"
     again "$(reader_line --reads local --forget-after 2h)"
     readers_start "$R"
     same "settings" "$(setting reads),$(setting forget-after)" local,10800s
@@ -280,7 +280,7 @@ setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
     has "$said" 'keeps reads = "leased", but the join token gives "local"'
     has "$said" 'keeps forget-after = "3600s", but the join token gives ""'
     has "$said" 'run "quorumfs member remove 2" on a member'
-    q remove 2 --mount "$M"
+    q member remove 2 --mount "$M"
     has "$(again "$line")" 'joined the cluster as reader 3'
     same "after that advice" "$(again "$line")" "$stays"
 }
@@ -290,10 +290,10 @@ setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
 # bats test_tags=slow
 @test "bad times are refused, and leaves beyond the members' room get a warning" {
     fails_with 'bad value "1s" for --forget-after' reader_line --forget-after 1s
-    fails_with '--forget-after needs --reader' q invite "$M" --forget-after 1h
-    fails_with 'bad value "0" for --away-for' q remove --away-for 0 --mount "$M"
-    fails_with 'exclude each other' q remove 2 --away-for 1h --mount "$M"
-    fails_with 'MEMBER is missing' q remove --mount "$M"
+    fails_with '--forget-after needs --reader' q member add --mount "$M" --forget-after 1h
+    fails_with 'bad value "0" for --away-for' q member remove --away-for 0 --mount "$M"
+    fails_with 'exclude each other' q member remove 2 --away-for 1h --mount "$M"
+    fails_with 'MEMBER is missing' q member remove --mount "$M"
     same "a warning" "$(reader_line --leaf --uses 128 2>&1 >/dev/null)" ''
     has "$(reader_line --leaf --uses 129 2>&1 >/dev/null)" 'can relay changes to about 128 readers'
     has "$(reader_join "$R" "$(reader_line --forget-after 1h)")" 'away for 3600s'
@@ -324,9 +324,9 @@ setting() { cat "$QFS_ROOT/m$R/.quorum/config/$1"; }
     wait_until 30 reader_is_fed rkept
     [[ $(q status "$M" --readers) =~ rgone\ +reader\ +away[\ -]+last\ seen\ $(date +%Y) ]]
     has "$(q status "$M" --reader rgone --json)" '"last_seen":'
-    same "a longer time" "$(q remove --away-for 1h --mount "$M")" 'no reader has been offline for so long'
-    same "a dry run" "$(q remove --away-for 3s -n --mount "$M")" "would remove reader $id (rgone)"
-    same "remove" "$(q remove --away-for 3s --mount "$M")" "removed reader $id (rgone)"
+    same "a longer time" "$(q member remove --away-for 1h --mount "$M")" 'no reader has been offline for so long'
+    same "a dry run" "$(q member remove --away-for 3s -n --mount "$M")" "would remove reader $id (rgone)"
+    same "remove" "$(q member remove --away-for 3s --mount "$M")" "removed reader $id (rgone)"
     becomes "the readers" 'rkept rlives' names
 }
 

@@ -53,19 +53,19 @@ teardown() { leave_cluster_test; }
     quorumfs stop "$M3"
     on 3 daemon_gone 0
     becomes state unreachable cat .quorum/members/3/state
-    ends_with 1 'may be member 1 or 2' quorumfs remove "$HOSTNAME"
-    ends_with 1 'there is no member "127"' quorumfs remove 127
-    ends_with 1 "$address) does not answer" quorumfs remove 2
-    ends_with 1 'only root' as_user remove 3
-    ends_with 0 'would remove member 3' quorumfs remove -n "$address"
+    ends_with 1 'may be member 1 or 2' quorumfs member remove "$HOSTNAME"
+    ends_with 1 'there is no member "127"' quorumfs member remove 127
+    ends_with 1 "$address) does not answer" quorumfs member remove 2
+    ends_with 1 'only root' as_user member remove 3
+    ends_with 0 'would remove member 3' quorumfs member remove -n "$address"
     same members "$(said_by 1 members)" 3
     allow_log '2 voters|removed'
     ends_with 0 'removed member 3' quorumfs member remove "$address"
     cd /
-    ends_with 0 '1 voter is left' quorumfs remove --mount "$M2" 2
+    ends_with 0 '1 voter is left' quorumfs member remove --mount "$M2" 2
     on 2 daemon_gone 3
     ends_with 0 'has ended already' quorumfs stop "$M2"
     umount -l "$M2"
-    ends_with 1 'the last voter' quorumfs remove 1
+    ends_with 1 'the last voter' quorumfs member remove 1
     write_on 1 "$T" alone
 }

@@ -173,6 +173,6 @@ has_installed() { (($(installs_of "$1") > ${2:-0})); } # has_installed N [MORE_T
     umount -l "$M1" 2>/dev/null || true
     within 60 "$QUORUMFS" mount -f "$QFS_ROOT/d1" "$M1" 3>&- || status=$?
     same "the status of each later start" "$status" 3
-    "$QUORUMFS" init "$QFS_ROOT/saved" --from "$QFS_ROOT/d1"
+    "$QUORUMFS" restore "$QFS_ROOT/d1" "$QFS_ROOT/saved"
     grep -q acknowledged "$QFS_ROOT"/saved/state-*.db
 }

@@ -229,7 +229,7 @@ has_more_lapses() { (($(lapses) > $1)); }
     write_on r2 "$T" saved
     readers_end r2
     within 120 "$QUORUMFS" check "$QFS_ROOT/dr2"
-    within 120 "$QUORUMFS" init "$QFS_ROOT/d9" --from "$QFS_ROOT/dr2"
+    within 120 "$QUORUMFS" restore "$QFS_ROOT/dr2" "$QFS_ROOT/d9"
     on 9 daemon_start
     file_is 9 "$T" saved
     same readers "$(said_by 9 readers_known)" 0
@@ -299,7 +299,7 @@ has_more_lapses() { (($(lapses) > $1)); }
     line=$(reader_line)
     fails_with 'not a join token for members' reader_join r11 "${line/#qfr1/qfs1}"
     same members "$(said_by 1 members)" 3
-    line=$(within 30 "$QUORUMFS" invite "$M1" 3>&-)
+    line=$(within 30 "$QUORUMFS" member add --mount "$M1" 3>&-)
     fails_with 'not a join token for readers' reader_join r12 "${line/#qfs1/qfr1}"
 }
 

@@ -18,7 +18,7 @@ setup_file() {
         touch "/run/netns/$(netns_name "r$id")"
         mount --bind "/run/netns/$(netns_name "$id")" "/run/netns/$(netns_name "r$id")"
         as_host "r$id" nsenter --net="/run/netns/$(netns_name "$id")" \
-            "$QUORUMFS" init "$QFS_ROOT/dr$id" --join "$line" >/dev/null && readers_start "r$id" || return 1
+            "$QUORUMFS" join "$QFS_ROOT/dr$id" "$line" >/dev/null && readers_start "r$id" || return 1
     done
 }
 teardown_file() { netns_readers_end; }

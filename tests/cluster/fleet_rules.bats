@@ -53,7 +53,7 @@ has_bytes() { grep -rqa "$2" "$QFS_ROOT/d$1"; }
     local writer
     # Two readers would change places, and nobody finds a parent without a majority.
     readers_end rchild
-    within 60 "$QUORUMFS" remove rchild --mount "$M1"
+    within 60 "$QUORUMFS" member remove rchild --mount "$M1"
     hand_over 1
     becomes "the leader" 1 said_by rparent leader
     write_on 1 "$T" committed

@@ -76,7 +76,7 @@ join_a_reader() {
     local line
     line=$(reader_line 2>/dev/null) || return 0
     reader_join rnew "$line" >>"$QFS_ROOT/troubles" 2>&1 || true
-    within 60 "$QUORUMFS" remove rnew --mount "$M1" >/dev/null 2>&1 || true
+    within 60 "$QUORUMFS" member remove rnew --mount "$M1" >/dev/null 2>&1 || true
     rm -rf "$QFS_ROOT/drnew"
 }
 

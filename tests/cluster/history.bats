@@ -17,7 +17,7 @@ revision_on() { cat "$(q "$1")/revision"; }
 new_cluster_has() { # new_cluster_has SOURCE CONTENT
     NEW=$QFS_ROOT/new
     rm -rf "$QFS_ROOT/dnew"
-    within 60 "$QUORUMFS" init "$QFS_ROOT/dnew" --from "$1" 3>&-
+    within 60 "$QUORUMFS" restore "$1" "$QFS_ROOT/dnew" 3>&-
     "$QUORUMFS" check "$QFS_ROOT/dnew" >"$QFS_ROOT/check" || fail "$(cat "$QFS_ROOT/check")"
     DIR=$QFS_ROOT/dnew MNT=$NEW daemon_start
     same "$T in the new cluster" "$(cat "$NEW/$T")" "$2"

@@ -50,8 +50,8 @@ begin_alone() { # a cluster of one, with an address
 }
 join() { # join N THROUGH: makes the directory of N and says its id
     local to
-    to=$("$QUORUMFS" invite "$QFS_ROOT/m$2" 2>/dev/null) || to=$(address "$2") # an open cluster
-    "$QUORUMFS" init "$QFS_ROOT/d$1" --join "$to" --listen "$(address "$1")" >"$QFS_ROOT/out" || return 1
+    to=$("$QUORUMFS" member add --mount "$QFS_ROOT/m$2" 2>/dev/null) || to=$(address "$2") # an open cluster
+    "$QUORUMFS" join "$QFS_ROOT/d$1" "$to" --listen "$(address "$1")" >"$QFS_ROOT/out" || return 1
     sed -n 's/^joined the cluster as member \([0-9]*\) in .*/\1/p' "$QFS_ROOT/out"
 }
 fact() { timeout 5 cat "$QFS_ROOT/m$1/.quorum/members/$2/$3"; } # fact AT MEMBER FILE
@@ -147,7 +147,7 @@ all_is_there() { # all_is_there N: no write has failed, and member N has them al
     members_start 2
     wait_until 30 is 2 1 'voter ok'
     same "the host after the restart" "$(fact 2 3 host)" lost
-    wait_until 30 "$QUORUMFS" remove lost --mount "$QFS_ROOT/m2"
+    wait_until 30 "$QUORUMFS" member remove lost --mount "$QFS_ROOT/m2"
     becomes members 2 said_by 2 members
     member_take_out 2 # the last of two would wait long for a majority
     on 2 expect_log 'member 2 was removed'

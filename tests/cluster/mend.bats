@@ -124,10 +124,10 @@ is_placed_below() {
 replace_member() {
     local new=b$BATS_TEST_NUMBER
     allow_log 'was removed from the cluster|2 voters tolerate'
-    q init "$QFS_ROOT/d$new" --join "$(q invite "$QFS_ROOT/m$A")" --listen "127.0.0.1:$(free_port)" >/dev/null
+    q join "$QFS_ROOT/d$new" "$(q member add --mount "$QFS_ROOT/m$A")" --listen "127.0.0.1:$(free_port)" >/dev/null
     members_start "$new"
     becomes "voters" 2 said_by "$new" voters
-    wait_until 30 q remove 1 --mount "$QFS_ROOT/m$new"
+    wait_until 30 q member remove 1 --mount "$QFS_ROOT/m$new"
     on "$A" daemon_gone 3
     umount -l "$QFS_ROOT/m$A"
     INVITER=$new

@@ -98,7 +98,7 @@ advises_no_harm() { # advises_no_harm TEXT
     on 2 join DIR "$token" --seeds 10.77.0.3,10.77.0.1
     mkdir "$QFS_ROOT/d3"
     echo 'seeds = 10.77.0.1' >"$QFS_ROOT/d3/quorumfs.conf"
-    on 3 init DIR --join "$token" --replace # as the unit does
+    on 3 join DIR "$token" --replace # as the unit does
     on 2 mount DIR MNT
     on 3 mount DIR MNT
     writes 2 f 1

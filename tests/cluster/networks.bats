@@ -93,7 +93,7 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
     first_member
     restart
     same "its sockets" "$(listens_at 1)" '10.77.0.1:7400 [fd77::1]:7400'
-    on 2 init DIR --join "$(on 1 invite MNT)"
+    on 2 join DIR "$(on 1 member add --mount MNT)"
     same "the newcomer's address" "$(reads 1 .quorum/members/2/address)" '[fd77::2]:7400'
 }
 
@@ -185,7 +185,7 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
     wait_until 10 has_settled 2 temporary
     [[ $(at 2 ip route get fd77::1) != *'src fd77::2 '* ]]
     first_member
-    on 2 init DIR --join "$(on 1 invite MNT)"
+    on 2 join DIR "$(on 1 member add --mount MNT)"
     same "its address" "$(reads 1 .quorum/members/2/address)" '[fd77::2]:7400'
 }
 
@@ -207,18 +207,18 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
     local token
     families 46 4
     first_member
-    token=$(on 1 invite MNT)
+    token=$(on 1 member add --mount MNT)
     follows 2
     machine_stop 1
-    fails_with 'connection refused' on 2 init DIR --join "$token"
-    fails_with 'Connection refused' on 2 follow for2 DIR.again --line DIR.line --once
+    fails_with 'connection refused' on 2 join DIR "$token"
+    fails_with 'Connection refused' on 2 follow for2 DIR.again --token-file DIR.line --once
 }
 
 # bats test_tags=slow
 @test "a reader on 0.0.0.0 calls by IPv4, since other readers will call it at that address" {
     families 46 46
     first_member
-    on 2 init DIR --join "$(on 1 invite MNT --reader)" --listen 0.0.0.0
+    on 2 join DIR "$(on 1 member add --mount MNT --reader)" --listen 0.0.0.0
     on 2 mount DIR MNT
     same "its parent" "$(at 2 ss -Htn state established | awk '{ print $4 }')" 10.77.0.1:7400
 }

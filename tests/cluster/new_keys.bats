@@ -40,7 +40,7 @@ is_refused() {
 @test "the files of access tokens and join tokens outlive new keys and restarts" {
     start_members 1
     create ci
-    quorumfs invite "$M1" --reader -o join.token
+    quorumfs member add --mount "$M1" --reader -o join.token
     for _ in 1 2 3; do
         rotate 2
         member_stop 1
@@ -55,7 +55,7 @@ is_refused() {
     start_members 1
     for name in ci edited rotated; do create $name; done
     create via --via "$(cat "$M1/.quorum/members/1/address")"
-    quorumfs invite "$M1" --reader -o join.token
+    quorumfs member add --mount "$M1" --reader -o join.token
     join=$(token list | grep -o 'join-[0-9a-f]*')
     rotate 6 # a member of a list begins with two keys
     create young

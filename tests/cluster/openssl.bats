@@ -61,7 +61,7 @@ offers() { # offers GROUP: prints the group on which host1 agrees, if any
     same "the key as a file" "$(reads 2 g)" 'by etcdctl'
     ctl --user root:secret endpoint hashkv
     ctl --user root:secret snapshot save "$QFS_ROOT/saved.db"
-    on 2 init DIR.restored --from "$QFS_ROOT/saved.db"
+    on 2 restore "$QFS_ROOT/saved.db" DIR.restored
 }
 
 # bats test_tags=slow
@@ -78,7 +78,7 @@ offers() { # offers GROUP: prints the group on which host1 agrees, if any
     first_member
     follows 2
     policy 2 'Groups = X25519'
-    fails_with 'handshake failure' on 2 follow for2 DIR.again --line DIR.line --once
+    fails_with 'handshake failure' on 2 follow for2 DIR.again --token-file DIR.line --once
 }
 
 # bats test_tags=slow
@@ -92,8 +92,8 @@ offers() { # offers GROUP: prints the group on which host1 agrees, if any
         on "$id" mount DIR MNT --timeout 1s
         wait_until 30 at "$id" grep -qF "$cause" "$QFS_ROOT/"{"d$id/log","m$id/.quorum/health"}
     done
-    fails_with "$cause" on 4 follow for4 DIR.again --line DIR.line --once
-    fails_with "$cause" on 4 init DIR.new --join "$(on 1 invite MNT --reader)"
+    fails_with "$cause" on 4 follow for4 DIR.again --token-file DIR.line --once
+    fails_with "$cause" on 4 join DIR.new "$(on 1 member add --mount MNT --reader)"
 }
 
 # bats test_tags=slow
@@ -102,11 +102,11 @@ offers() { # offers GROUP: prints the group on which host1 agrees, if any
     machines_file 1
     first_member
     follows 1
-    token=$(on 1 invite MNT --reader)
+    token=$(on 1 member add --mount MNT --reader)
     configure 1 "${FIPS_ONLY[@]}"
-    fails_with "$cause" on 1 invite MNT --name other --only for1
-    fails_with "$cause" on 1 follow for1 DIR.again --line DIR.line --once
-    fails_with "$cause" on 1 init DIR.new --join "$token"
+    fails_with "$cause" on 1 token create other --mount MNT --read for1
+    fails_with "$cause" on 1 follow for1 DIR.again --token-file DIR.line --once
+    fails_with "$cause" on 1 join DIR.new "$token"
     machine_stop 1
     fails_with "$cause" on 1 init DIR.new --listen host1
     fails_with "$cause" on 1 mount DIR MNT

@@ -15,7 +15,7 @@ setup_file() {
     touch "/run/netns/$(netns_name r4)"
     mount --bind "/run/netns/$(netns_name 4)" "/run/netns/$(netns_name r4)"
     as_host r4 nsenter --net="/run/netns/$(netns_name 4)" \
-        "$QUORUMFS" init "$QFS_ROOT/dr4" --join "$(reader_line)" >/dev/null && readers_start r4
+        "$QUORUMFS" join "$QFS_ROOT/dr4" "$(reader_line)" >/dev/null && readers_start r4
 }
 teardown_file() { netns_readers_end; }
 setup() { enter_cluster_test; }

@@ -51,14 +51,14 @@ unhealthy() { grep -q "$2" "$QFS_ROOT/m$1/.quorum/health"; }
 
 # bats test_tags=slow
 @test "a machine joins with an invitation and a certificate, not with one of them" {
-    local line=$("$QUORUMFS" invite "$M1") port=$(next_ports)
-    run within 30 "$QUORUMFS" init "$QFS_ROOT/d4" --join "$line" --listen "127.0.0.1:$port"
+    local line=$("$QUORUMFS" member add --mount "$M1") port=$(next_ports)
+    run within 30 "$QUORUMFS" join "$QFS_ROOT/d4" "$line" --listen "127.0.0.1:$port"
     [[ $status != 0 && $output == *'shows no certificate from a CA'* ]] || fail "$output"
     certificate elsewhere IP:127.0.0.9
-    run within 30 "$QUORUMFS" init "$QFS_ROOT/d4" --join "$line" --listen "127.0.0.1:$port" --tls-cert "$QFS_ROOT/elsewhere.pem"
+    run within 30 "$QUORUMFS" join "$QFS_ROOT/d4" "$line" --listen "127.0.0.1:$port" --tls-cert "$QFS_ROOT/elsewhere.pem"
     [[ $status != 0 && $output == *'its certificate is not for "127.0.0.1"'* ]] || fail "$output"
     certificate host4 IP:127.0.0.1
-    run within 30 "$QUORUMFS" init "$QFS_ROOT/d4" --join "$line" --listen "127.0.0.1:$port" --tls-cert "$QFS_ROOT/host4.pem" --tls-ca "$QFS_ROOT/root.pem"
+    run within 30 "$QUORUMFS" join "$QFS_ROOT/d4" "$line" --listen "127.0.0.1:$port" --tls-cert "$QFS_ROOT/host4.pem" --tls-ca "$QFS_ROOT/root.pem"
     same status "$status $output" "0 joined the cluster as member 4 in $QFS_ROOT/d4"
     mkdir -p "$QFS_ROOT/m4"
     CLUSTER_SIZE=4 members_start 4

@@ -75,14 +75,14 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     begin_alone
     settings 'listen = host1:7400' 'insecure = yes'
     mounts 1
-    quorumfs_at 2 init DIR --join host1:7400 --listen host2:7400 --insecure yes
+    quorumfs_at 2 join DIR host1:7400 --listen host2:7400 --insecure yes
     mounts 2
     wait_until 30 writes 2 g two
     becomes "what is written on host2, on host1" two reads 1 g
     machine_stop 1
     mounts 1
     wait_until 30 writes 1 h three # the two have a leader again
-    quorumfs_at 3 init DIR --join host1:7400 --insecure yes
+    quorumfs_at 3 join DIR host1:7400 --insecure yes
     mounts 3
     becomes "what was there before, on host3" one reads 3 f
     same "the address of who gave none" "$(address_of 3)" 10.77.0.3:7400
@@ -93,7 +93,7 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     begin_alone
     settings 'listen = 0.0.0.0:7400' 'insecure = yes'
     mounts 1
-    quorumfs_at 2 init DIR --join host1:7400 --listen 0.0.0.0:7400 --insecure yes
+    quorumfs_at 2 join DIR host1:7400 --listen 0.0.0.0:7400 --insecure yes
     mounts 2
     wait_until 30 writes 2 g two
     becomes "what is written on host2, on host1" two reads 1 g
@@ -113,12 +113,12 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     machine_stop 3
     machine_stop 2
     unmount "$QFS_ROOT/m1" at 1
-    quorumfs_at 1 init DIR.new --from "$QFS_ROOT/d1"
+    quorumfs_at 1 restore "$QFS_ROOT/d1" DIR.new
     mv "$QFS_ROOT/d1" "$QFS_ROOT/d1.old"
     mv "$QFS_ROOT/d1.new" "$QFS_ROOT/d1"
     mounts 1
     rm -rf "$QFS_ROOT/d2"
-    quorumfs_at 2 init DIR --join host1:7400 --listen host2:7400 --insecure yes
+    quorumfs_at 2 join DIR host1:7400 --listen host2:7400 --insecure yes
     mounts 2
     becomes "what was acknowledged before" one reads 2 f
     same "the address that the others are told" "$(address_of 1)" host1:7400
@@ -132,11 +132,11 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     at 1 cp "$QFS_ROOT/m1/.quorum/snapshot.db" "$QFS_ROOT/b.db"
     machine_stop 1
     rm -r "$QFS_ROOT/d1"
-    [[ $(quorumfs_at 1 init DIR --from "$QFS_ROOT/b.db") == *'other machines can join it when'*'listen = HOST:PORT'* ]]
+    [[ $(quorumfs_at 1 restore "$QFS_ROOT/b.db" DIR) == *'other machines can join it when'*'listen = HOST:PORT'* ]]
     rm -r "$QFS_ROOT/d1"
-    quorumfs_at 1 init DIR --from "$QFS_ROOT/b.db" --listen host1:7400 --insecure yes
+    quorumfs_at 1 restore "$QFS_ROOT/b.db" DIR --listen host1:7400 --insecure yes
     mounts 1
-    quorumfs_at 2 init DIR --join host1:7400 --listen host2:7400 --insecure yes
+    quorumfs_at 2 join DIR host1:7400 --listen host2:7400 --insecure yes
 }
 
 # bats test_tags=slow
@@ -145,9 +145,9 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     begin_alone
     settings 'listen = host1:7400' 'insecure = yes'
     at 1 env QUORUMFS_FAILPOINTS=replica.accept=error@1,replica.accept=error@2 timeout 60 "$QUORUMFS" mount "$QFS_ROOT/d1" "$QFS_ROOT/m1"
-    ! quorumfs_at 2 init DIR --join host1:7400 --insecure yes || false
-    ! quorumfs_at 2 init DIR --join host1:7400 --insecure yes || false
-    quorumfs_at 2 init DIR --join host1:7400 --insecure yes
+    ! quorumfs_at 2 join DIR host1:7400 --insecure yes || false
+    ! quorumfs_at 2 join DIR host1:7400 --insecure yes || false
+    quorumfs_at 2 join DIR host1:7400 --insecure yes
 }
 
 # ---- What must not open by itself ---------------------------------------------------------------------------------------------------
@@ -159,12 +159,12 @@ waits_at() { at 1 ss -Hltn 'sport = 7400' | awk '{print $4}'; }
     mounts 1
     same "where it waits" "$(waits_at)" 127.0.1.1:7400
     grep -q 'warning: peer: "host1" is a loopback address on this machine.*listen = 0.0.0.0:7400 and advertise = host1:7400' "$QFS_ROOT/d1/log"
-    fails_with 'connection refused' quorumfs_at 2 init DIR --join host1:7400 --listen host2:7400 --insecure yes
+    fails_with 'connection refused' quorumfs_at 2 join DIR host1:7400 --listen host2:7400 --insecure yes
     machine_stop 1
     sed -i '/^listen /d' "$QFS_ROOT/d1/quorumfs.conf"
     settings 'listen = 0.0.0.0:7400' 'advertise = host1:7400'
     mounts 1
-    quorumfs_at 2 init DIR --join host1:7400 --listen host2:7400 --insecure yes
+    quorumfs_at 2 join DIR host1:7400 --listen host2:7400 --insecure yes
 }
 
 # bats test_tags=slow

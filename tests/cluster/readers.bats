@@ -206,8 +206,8 @@ lone_member() {
 
 @test "a reader refuses what only members do, and says so" {
     local file sentence='this machine is a reader: do this on a member'
-    fails_with "$sentence" q invite "$R" --reader
-    fails_with "$sentence" q remove 2 --mount "$R"
+    fails_with "$sentence" q member add --mount "$R" --reader
+    fails_with "$sentence" q member remove 2 --mount "$R"
     fails_with "$sentence" q status "$R" --readers
     for file in config/quota=3G config/level=5 config/closed=yes leader=1 members/1/role=standby \
         members/1/key=new 'readers=remove 4' invitations=x; do
@@ -223,13 +223,13 @@ lone_member() {
     reader_line --leaf --read-only --uses 100000 --for 7d >/dev/null
     id=$(sed -nE 's/^([0-9a-f]+) 100000 [0-9]+s reader,leaf,read-only$/\1/p' "$M1/.quorum/invitations")
     echo "revoke $id" >"$M1/.quorum/invitations"
-    q invite "$M1" >/dev/null
+    q member add --mount "$M1" >/dev/null
     [[ $(cat "$M1/.quorum/invitations") =~ ^[0-9a-f]{64}\ 1\ [0-9]+s$ ]]
     fails_with 'from 1 to 100000' reader_line --uses 100001
-    fails_with 'more machines join, add --reader' q invite "$M1" --uses 65
-    fails_with '--leaf needs --reader' q invite "$M1" --leaf
+    fails_with 'more machines join, add --reader' q member add --mount "$M1" --uses 65
+    fails_with '--leaf needs --reader' q member add --mount "$M1" --leaf
     fails_with 'at most 366d' reader_line --for 367d
-    fails_with 'takes no value' q invite "$M1" --reader=no
+    fails_with 'takes no value' q member add --mount "$M1" --reader=no
     fails_with 'Invalid argument' sh -c 'env echo "$1 1 1h leaf" >"$0"' "$M1/.quorum/invitations" "$id"
     fails_with 'bad value "257"' q init "$S/d" --feeds 257
     fails_with 'bad value "-1s"' q init "$S/d" --reads-behind -1s
@@ -256,12 +256,12 @@ lone_member() {
     fails_with 'Read-only file system' flock "$mount/$T/f" true
     file_is r2 "$T/f" one
 
-    same "a dry run" "$(q remove r2 -n --mount "$M1")" 'would remove reader 5 (r2)'
-    same "remove" "$(q remove r2 --mount "$M1")" 'removed reader 5 (r2)'
+    same "a dry run" "$(q member remove r2 -n --mount "$M1")" 'would remove reader 5 (r2)'
+    same "remove" "$(q member remove r2 --mount "$M1")" 'removed reader 5 (r2)'
     on r2 daemon_gone 3
     umount -l "$mount"
     same "readers" "$(said_by 1 readers_known)" 1
-    fails_with 'no such reader' q remove 5 --mount "$M1"
+    fails_with 'no such reader' q member remove 5 --mount "$M1"
 }
 
 # bats test_tags=slow
@@ -271,7 +271,7 @@ lone_member() {
     lone_member
     sqlite3 "$L/app.db" 'CREATE TABLE t(v); INSERT INTO t VALUES(42)'
     fails_with 'can set is local' reader_line --reads leased
-    fails_with '--reads needs --reader' q invite "$L" --reads local
+    fails_with '--reads needs --reader' q member add --mount "$L" --reads local
     line=$(reader_line --read-only --reads local --uses 2)
     reader_join rtyped "$line" --reads leased >/dev/null
     same "what was typed" "$(grep ^reads "$QFS_ROOT/drtyped/quorumfs.conf")" 'reads = leased'
@@ -315,7 +315,7 @@ lone_member() {
         wait_until 30 says rmoved "this reader relays changes to no others: cannot listen on .*${listen#*=}"
         readers_end rmoved
     done
-    q remove rmoved --mount "$M1"
+    q member remove rmoved --mount "$M1"
 }
 
 # ---- Trees of readers ----
@@ -358,7 +358,7 @@ lone_member() {
     caught_up rstolen
     member_pause rstolen # else it might turn to the member
     member_pause rparent
-    q remove rstolen --mount "$L"
+    q member remove rstolen --mount "$L"
     write_on "$LONE" secret NEW-PASSWORD
     member_resume rparent
     wait_until 30 file_is rparent secret NEW-PASSWORD
@@ -454,17 +454,17 @@ asks() {
 @test "a reader joins without a port if the default one is taken, and serves without a mount" {
     local line ETCD
     line=$(reader_line --uses 3)
-    run as_host rfirst "$QUORUMFS" init "$QFS_ROOT/drfirst" --join "$line"
+    run as_host rfirst "$QUORUMFS" join "$QFS_ROOT/drfirst" "$line"
     has "$output" 'feeds other readers at 127.0.0.1:7400'
     readers_start rfirst
-    run as_host rsecond "$QUORUMFS" init "$QFS_ROOT/drsecond" --join "$line"
+    run as_host rsecond "$QUORUMFS" join "$QFS_ROOT/drsecond" "$line"
     has "$output" 'opens no port and feeds no other readers: another process listens'
     readers_start rsecond
     same "its ports" "$(listens_at rsecond)" ''
 
-    run as_host rfirst "$QUORUMFS" init "$QFS_ROOT/drserve" --join "$line" --feeds 0
+    run as_host rfirst "$QUORUMFS" join "$QFS_ROOT/drserve" "$line" --feeds 0
     has "$output" 'feeds no other readers: feeds = 0'
-    fails_with '"rfirst" may be reader' q remove rfirst --mount "$M1"
+    fails_with '"rfirst" may be reader' q member remove rfirst --mount "$M1"
     ETCD=127.0.0.1:$(free_port)
     on rserve serve_start
     ctl put "/$T/k" served
@@ -526,7 +526,7 @@ asks() {
     readers_add rold
     member_end "$LONE"
     mv "$QFS_ROOT/d$LONE" "$S/before"
-    q init "$QFS_ROOT/d$LONE" --from "$S/before" >/dev/null
+    q restore "$S/before" "$QFS_ROOT/d$LONE" >/dev/null
     members_start "$LONE"
     wait_until 30 says rold 'it belongs to another cluster; after a restore, join again$'
 }

@@ -128,7 +128,7 @@ load remedies
     member_stop 1
     starts 1 --listen "$A1"
     wait_until 30 says 1 'machines join it with quorumfs join DIR HOST:PORT, where a member' invitation
-    quorumfs init "$D2" --join "$A1" --listen "$A2"
+    quorumfs join "$D2" "$A1" --listen "$A2"
     starts 2
     has_voters 2
     says 1 'or turn TLS on first' invitation

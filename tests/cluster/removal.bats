@@ -29,7 +29,7 @@ teardown() {
     log_check
 }
 
-add() { on "$1" in_its_network "$QUORUMFS" init "$QFS_ROOT/d$1" --join "$LINE" >/dev/null && readers_start "$1"; }
+add() { on "$1" in_its_network "$QUORUMFS" join "$QFS_ROOT/d$1" "$LINE" >/dev/null && readers_start "$1"; }
 
 # rounds N BEGIN END: these commands begin and end the trouble.
 rounds() {

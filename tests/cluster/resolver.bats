@@ -33,10 +33,10 @@ setup_file() {
     q init "$QFS_ROOT/d1" --listen 10.77.0.1:7401 --advertise one.test:7401
     start 1
     q put "$QFS_ROOT/m1/f" first
-    q invite "$QFS_ROOT/m1" --reader -o "$QFS_ROOT/reader.token"
+    q member add --mount "$QFS_ROOT/m1" --reader -o "$QFS_ROOT/reader.token"
     q token create app --read f -o "$QFS_ROOT/access.token" --mount "$QFS_ROOT/m1"
-    q init "$QFS_ROOT/dr" --join-file "$QFS_ROOT/reader.token" --listen 10.77.0.1:7403
-    q init "$QFS_ROOT/d2" --join "$(q invite "$QFS_ROOT/m1")" --listen 10.77.0.1:7402 --advertise two.test:7402
+    q join "$QFS_ROOT/dr" "$QFS_ROOT/reader.token" --listen 10.77.0.1:7403
+    q join "$QFS_ROOT/d2" "$(q member add --mount "$QFS_ROOT/m1")" --listen 10.77.0.1:7402 --advertise two.test:7402
 }
 
 teardown_file() {
@@ -66,8 +66,8 @@ teardown() {
 
 # The reader calls the machine that has last fed it before all others.
 @test "one silent name keeps a reader from no other member" {
-    q init "$QFS_ROOT/dfirst" --join "$(q invite "$QFS_ROOT/m1" --reader)" --listen 10.77.0.1:7407 --advertise first.test:7407
-    q init "$QFS_ROOT/dchild" --join "$(q invite "$QFS_ROOT/m1" --reader)" --listen 10.77.0.1:7408
+    q join "$QFS_ROOT/dfirst" "$(q member add --mount "$QFS_ROOT/m1" --reader)" --listen 10.77.0.1:7407 --advertise first.test:7407
+    q join "$QFS_ROOT/dchild" "$(q member add --mount "$QFS_ROOT/m1" --reader)" --listen 10.77.0.1:7408
     start first
     stop 1
     start 1 --feeds 1
@@ -119,7 +119,7 @@ teardown() {
 
 @test "a slow resolver only delays a join, the check of a joined reader, and a token" {
     silence_first_server
-    QUORUMFS_TEST_SILENCE_MS=3500 q init "$QFS_ROOT/dnew" --join "$(q invite "$QFS_ROOT/m1" --reader)" --listen 10.77.0.1:7404
+    QUORUMFS_TEST_SILENCE_MS=3500 q join "$QFS_ROOT/dnew" "$(q member add --mount "$QFS_ROOT/m1" --reader)" --listen 10.77.0.1:7404
     run q join "$QFS_ROOT/dr" "$QFS_ROOT/reader.token" --replace
     [[ $status = 0 && $output == *'a reader of this cluster already'* ]] || fail "$output"
     same value "$(q get f --token-file "$QFS_ROOT/access.token")" first
@@ -134,14 +134,14 @@ teardown() {
         grep -q "$text" "$QFS_ROOT/output$name"
     done
     fails_with "$text" q get f --token-file "$QFS_ROOT/access.token"
-    fails_with "$text" q init "$QFS_ROOT/dnone" --join-file "$QFS_ROOT/reader.token" --listen 10.77.0.1:7405
+    fails_with "$text" q join "$QFS_ROOT/dnone" "$QFS_ROOT/reader.token" --listen 10.77.0.1:7405
 }
 
 @test "a lost query is repeated before the resolver's own timeout" {
-    q invite "$QFS_ROOT/m1" --reader -o "$QFS_ROOT/lossy.token"
+    q member add --mount "$QFS_ROOT/m1" --reader -o "$QFS_ROOT/lossy.token"
     name_servers 127.0.0.55
     at 1 env RES_OPTIONS='timeout:30 attempts:1' timeout 28 \
-        "$QUORUMFS" init "$QFS_ROOT/dlossy" --join-file "$QFS_ROOT/lossy.token" --listen 10.77.0.1:7406
+        "$QUORUMFS" join "$QFS_ROOT/dlossy" --join-file "$QFS_ROOT/lossy.token" --listen 10.77.0.1:7406
 }
 
 @test "a command with a token works with closed standard descriptors" {

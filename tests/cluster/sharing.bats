@@ -33,7 +33,7 @@ teardown() {
     write_on 1 gone x
     stat "$M1/gone" >/dev/null
     # The second member.
-    timeout 60 "$QUORUMFS" init "$QFS_ROOT/d2" --join "$("$QUORUMFS" invite "$M1")" --listen "127.0.0.1:$port" >/dev/null
+    timeout 60 "$QUORUMFS" join "$QFS_ROOT/d2" "$("$QUORUMFS" member add --mount "$M1")" --listen "127.0.0.1:$port" >/dev/null
     CLUSTER_SIZE=2 M2=$QFS_ROOT/m2
     members_start 2
     on 2 wait_until 10 file_is 2 f old

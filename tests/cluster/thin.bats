@@ -14,7 +14,7 @@ setup_file() {
     touch "/run/netns/$(netns_name r4)"
     mount --bind "/run/netns/$(netns_name 4)" "/run/netns/$(netns_name r4)"
     as_host r4 nsenter --net="/run/netns/$(netns_name 4)" \
-        "$QUORUMFS" init "$QFS_ROOT/dr4" --join "$(reader_line)" >/dev/null
+        "$QUORUMFS" join "$QFS_ROOT/dr4" "$(reader_line)" >/dev/null
 }
 teardown_file() { netns_cluster_end; }
 setup() { enter_cluster_test; }
@@ -90,7 +90,7 @@ fetch_slowly() { # fetch_slowly [RATE]
     local join
     throttle 4 1mbit
     QUORUMFS_TEST_SILENCE_MS=4000 as_host rnew nsenter --net="/run/netns/$(netns_name 4)" \
-        "$QUORUMFS" init "$QFS_ROOT/drnew" --join "$(reader_line)" >/dev/null &
+        "$QUORUMFS" join "$QFS_ROOT/drnew" "$(reader_line)" >/dev/null &
     join=$!
     wait_until 30 has_got 4 600000
     break_link 4 5

@@ -28,7 +28,7 @@ have_copies() { (($(grep -l 'is installed' "$QFS_ROOT"/mr*.log | wc -l) == READE
     for name in "${names[@]}"; do
         touch "/run/netns/$(netns_name "$name")"
         mount --bind "/run/netns/$(netns_name 2)" "/run/netns/$(netns_name "$name")"
-        on "$name" in_its_network "$QUORUMFS" init "$QFS_ROOT/d$name" --join "$line" >/dev/null
+        on "$name" in_its_network "$QUORUMFS" join "$QFS_ROOT/d$name" "$line" >/dev/null
     done
     head -c 700000 /dev/urandom | dd of="$M1/f" bs=1M iflag=fullblock conv=fsync status=none
     echo wipe >"$M1/.quorum/compact" # the member forgets its log

@@ -46,7 +46,7 @@ follow_recipe() {
     has_secret "$QFS_ROOT/d1"
     lacks_secret "$QFS_ROOT/backup.db" "$QFS_ROOT/drnew"
     (($(stat -c %s "$QFS_ROOT/backup.db") < 400000))
-    "$QUORUMFS" remove rnew --mount "$M1"
+    "$QUORUMFS" member remove rnew --mount "$M1"
 }
 
 @test "after the manual's recipe no data directory has the secret, also of a reader that was away" {

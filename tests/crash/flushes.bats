@@ -40,7 +40,7 @@ flushes() { within 120 python3 "$BATS_TEST_DIRNAME/flushes.py" "$@" 3>&-; }
 
 @test "a backup and a restore flush their files" {
     flushes "$QUORUMFS" backup "$M1" other/b.db
-    flushes "$QUORUMFS" init data --from other/b.db
+    flushes "$QUORUMFS" restore other/b.db data
 }
 
 @test "the writer of the log flushes votes, segments and markers" {
@@ -86,9 +86,9 @@ unclosed_log() { # unclosed_log DIR
 }
 
 @test "the settings that a reader's join token carries are flushed" {
-    within 60 "$QUORUMFS" invite "$M1" --reader --reads local -o token
+    within 60 "$QUORUMFS" member add --mount "$M1" --reader --reads local -o token
     find_ports
-    flushes "$QUORUMFS" init data --join "$(<token)" --listen "${CLUSTER_LIST#*=}"
+    flushes "$QUORUMFS" join data "$(<token)" --listen "${CLUSTER_LIST#*=}"
     grep local data/invitation.conf
 }
 
@@ -103,12 +103,12 @@ is_told() { grep -q 'Input/output error' said; }
         --key work/key --timeout 1m
     rm -r work/data
     within 60 "$QUORUMFS" backup "$M1" b.db
-    each_flush_fails fsync has_failed "$QUORUMFS" init work/data --from b.db
+    each_flush_fails fsync has_failed "$QUORUMFS" restore b.db work/data
 }
 
 @test "a token's file and a backup tell of a flush that fails" {
     mkdir work
-    each_flush_fails fsync is_told "$QUORUMFS" invite "$M1" --reader -o work/token
+    each_flush_fails fsync is_told "$QUORUMFS" member add --mount "$M1" --reader -o work/token
     each_flush_fails fsync has_failed "$QUORUMFS" backup "$M1" work/b.db
     within 60 "$QUORUMFS" token create "$T" --backup -o token --mount "$M1"
     each_flush_fails fsync has_failed "$QUORUMFS" backup work/b.db --token-file token
@@ -129,7 +129,7 @@ is_told() { grep -q 'Input/output error' said; }
 }
 
 @test "a join token and the directory that joins with it are flushed" {
-    flushes "$QUORUMFS" invite "$M1" -o other/token
+    flushes "$QUORUMFS" member add --mount "$M1" -o other/token
     find_ports
-    flushes "$QUORUMFS" init data --join "$(<other/token)" --listen "${CLUSTER_LIST#*=}"
+    flushes "$QUORUMFS" join data "$(<other/token)" --listen "${CLUSTER_LIST#*=}"
 }

@@ -29,7 +29,7 @@ teardown_file() {
 quorumfs() { within 60 $AS "$QFS_ROOT/bin/quorumfs" "$@" 3>&-; }
 at() { DIR=$TOP/d$1 MNT=$QFS_ROOT/m$1 ETCD=127.0.0.1:$(api_port) "${@:2}"; }
 ask() { quorumfs "$@" --mount "$TOP/d1"; }
-join() { quorumfs init "$TOP/d$1" --join "$2" --listen "127.0.0.1:$(api_port)"; }
+join() { quorumfs join "$TOP/d$1" "$2" --listen "127.0.0.1:$(api_port)"; }
 
 @test "settings are shown and changed, and a refusal says why" {
     ask config quota 64MB
@@ -50,7 +50,7 @@ join() { quorumfs init "$TOP/d$1" --join "$2" --listen "127.0.0.1:$(api_port)"; 
 @test "a backup is made, and restored" {
     ask config max-value 77K
     quorumfs backup "$TOP/d1" "$TOP/copy.db"
-    quorumfs init "$TOP/d4" --from "$TOP/copy.db"
+    quorumfs restore "$TOP/copy.db" "$TOP/d4"
     fails_with 'no quorumfs serve runs' quorumfs config --mount "$TOP/d4"
     has "$(quorumfs status "$TOP/d4" --wait --timeout 1s || true)" "$TOP/d4: no quorumfs serve runs"
     at 4 serve_start
@@ -61,18 +61,18 @@ join() { quorumfs init "$TOP/d$1" --join "$2" --listen "127.0.0.1:$(api_port)"; 
 }
 
 @test "machines are invited and listed, and a dead one is removed" {
-    join 2 "$(quorumfs invite "$TOP/d1")"
+    join 2 "$(quorumfs member add --mount "$TOP/d1")"
     at 2 serve_start
     becomes "the role of member 2" voter ask control members/2/role
     wait_until 30 ask control members/2/role standby
-    join 3 "$(quorumfs invite "$TOP/d1" --reader)"
+    join 3 "$(quorumfs member add --mount "$TOP/d1" --reader)"
     at 3 serve_start
     has "$(quorumfs status "$TOP/d1" --wait --timeout 30s --reader 3)" 'reader      ok'
-    fails_with 'this machine is a reader' quorumfs invite "$TOP/d3"
+    fails_with 'this machine is a reader' quorumfs member add --mount "$TOP/d3"
     kill -9 "$(at 2 daemon_pid)"
     at 2 daemon_gone 137
     has "$(quorumfs status "$TOP/d2" || true)" 'no quorumfs serve runs'
-    has "$(ask remove 2)" 'removed member 2'
+    has "$(ask member remove 2)" 'removed member 2'
     same members "$(ask control members)" 1
 }
 

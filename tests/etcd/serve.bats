@@ -121,10 +121,10 @@ refused() { fails_with "$1" quorumfs serve "$DIR" "${@:2}" && absent "$DIR"; }
     cd "$S"
     cp snapshot.db damaged.db
     printf 'wrong' | dd of=damaged.db bs=1 seek=700000 conv=notrunc status=none
-    fails_with '"damaged.db" is damaged: its last 32 bytes' quorumfs init new --from damaged.db
+    fails_with '"damaged.db" is damaged: its last 32 bytes' quorumfs restore damaged.db new
     { head -c 4096 /dev/zero && head -c 4096 /dev/zero | openssl sha256 -binary; } >foreign.db
-    fails_with '"foreign.db" is not a snapshot of quorumfs' quorumfs init new --from foreign.db
-    quorumfs init new --from snapshot.db
+    fails_with '"foreign.db" is not a snapshot of quorumfs' quorumfs restore foreign.db new
+    quorumfs restore snapshot.db new
     DIR=$S/new daemon_start
     cmp value "$MNT/g"
 }

@@ -6,7 +6,7 @@ load ../lib/cluster
 load ../lib/readers
 load ../lib/api
 
-# reader_with_api NAME [OPTION of invite...]: its API server is ${E<NAME>}.
+# reader_with_api NAME [OPTION of member add...]: its API server is ${E<NAME>}.
 reader_with_api() {
     local address
     reader_join "$1" "$(reader_line "${@:2}")" >/dev/null

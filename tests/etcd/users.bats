@@ -212,7 +212,7 @@ key() { printf %s "${T#"$MNT"}$1" | base64 -w0; }
     head -c 1000000 /dev/urandom >large
     ETCD=https://$TLS ctl --cacert "$PKI/ca.pem" --cert "$PKI/admin.pem" --key "$PKI/admin.key" \
         snapshot save "$S/copy"
-    "$QUORUMFS" init "$S/restored" --from "$S/copy"
+    "$QUORUMFS" restore "$S/copy" "$S/restored"
 }
 
 gets_in() { [[ $(showing "$1") != *"curl: "* ]] && echo yes || echo no; }

@@ -76,7 +76,7 @@ lose_volume() {
 # bats test_tags=slow
 @test "a member that was removed keeps its data aside, and comes back by mend" {
     cluster found
-    cluster remove 3
+    cluster member remove 3
     wait_until 20 test -e "$S/3/data.before/CURRENT"
     cluster mend
     has_three_voters

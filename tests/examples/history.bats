@@ -70,7 +70,7 @@ teardown() {
     done
     same "kept" "$(ls "$S/backups" | wc -l)" 2
     same "mode" "$(stat -c %a "$name")" 600
-    "$QUORUMFS" init "$S/new" --from "$name" >/dev/null
+    "$QUORUMFS" restore "$name" "$S/new" >/dev/null
     DIR=$S/new MNT=$QFS_ROOT/new daemon_start
     same content "$(cat "$QFS_ROOT/new/${T##*/}/f")" 3
     MNT=$QFS_ROOT/new daemon_stop

@@ -74,5 +74,5 @@ hides_sendfile() {
 
 @test "an ordinary user who invites is told that only root may" {
     ((EUID != 0)) || skip "the members run as root"
-    fails_with 'only root may' "$QUORUMFS" invite "$M1"
+    fails_with 'only root may' "$QUORUMFS" member add --mount "$M1"
 }

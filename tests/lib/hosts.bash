@@ -37,8 +37,8 @@ first_member() { on 1 init DIR --listen host1 "$@" && on 1 mount DIR MNT; }
 follows() {
     at 1 mkdir "$QFS_ROOT/m1/for$1"
     writes 1 "for$1/f" followed
-    (umask 077 && on 1 invite MNT --name "web$1" --only "for$1" >"$QFS_ROOT/d$1.line")
-    on "$1" follow "for$1" DIR.live --line DIR.line --once
+    (umask 077 && on 1 token create "web$1" --mount MNT --read "for$1" >"$QFS_ROOT/d$1.line")
+    on "$1" follow "for$1" DIR.live --token-file DIR.line --once
     same "the follower's copy" "$(cat "$QFS_ROOT/d$1.live/f")" followed
 }
 
@@ -48,13 +48,13 @@ whole_cluster() {
     local id token
     # A pause of the leader must not cause an election. The last member to stop waits twice as long.
     first_member --election-timeout 3s "$@"
-    token=$(on 1 invite MNT --uses 2)
+    token=$(on 1 member add --mount MNT --uses 2)
     for id in 2 3; do
-        on "$id" init DIR --join "$token"
+        on "$id" join DIR "$token"
         on "$id" mount DIR MNT
     done
     follows 4
-    on 4 init DIR --join "$(on 1 invite MNT --reader)"
+    on 4 join DIR "$(on 1 member add --mount MNT --reader)"
     on 4 mount DIR MNT
     for id in 1 2 3 4; do
         writes "$id" f "by $id"

@@ -64,7 +64,7 @@ netns_reader() {
     touch "/run/netns/$(netns_name "r$1")"
     mount --bind "/run/netns/$(netns_name "$1")" "/run/netns/$(netns_name "r$1")"
     as_host "r$1" nsenter --net="/run/netns/$(netns_name "$1")" \
-        "$QUORUMFS" init "$QFS_ROOT/dr$1" --join "$(reader_line)" >/dev/null
+        "$QUORUMFS" join "$QFS_ROOT/dr$1" "$(reader_line)" >/dev/null
 }
 
 # use_cubic: new connections slow down at each lost packet, as by Linux's default, whatever this machine's setting is.

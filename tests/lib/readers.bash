@@ -11,8 +11,8 @@
 # That readers come and go is what these tests do.
 allow_readers() { allow_log '(relay|peer): '; }
 
-# reader_line [OPTION of invite...]: prints an invitation. $INVITER is the member that gives it.
-reader_line() { within 30 "$QUORUMFS" invite "$QFS_ROOT/m${INVITER:-1}" --reader "$@" 3>&-; }
+# reader_line [OPTION of member add...]: prints an invitation. $INVITER is the member that gives it.
+reader_line() { within 30 "$QUORUMFS" member add --mount "$QFS_ROOT/m${INVITER:-1}" --reader "$@" 3>&-; }
 
 # as_host NAME COMMAND...: runs a program on a machine of that name.
 as_host() {
@@ -29,7 +29,7 @@ free_port() {
 
 # reader_join NAME LINE [OPTION of init...]: makes its directory, and prints what init says.
 reader_join() {
-    as_host "$1" "$QUORUMFS" init "$QFS_ROOT/d$1" --join "$2" --listen "127.0.0.1:$(free_port)" "${@:3}"
+    as_host "$1" "$QUORUMFS" join "$QFS_ROOT/d$1" "$2" --listen "127.0.0.1:$(free_port)" "${@:3}"
 }
 
 reader_is_fed() { [[ $(said_by "$1" depth) == [1-9]* ]]; }

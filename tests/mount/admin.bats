@@ -39,13 +39,13 @@ stop_background() { unmount "$MNT" && wait_until 10 flock -n "$DIR/lock" true; }
     OPENSSL_CONF=$S/openssl.cnf fails_with 'OpenSSL does not work here' quorumfs init "$DIR"
 }
 
-@test "a user who is not root is told so by check and by invite" {
+@test "a user who is not root is told so by check and by member add" {
     cp "$QUORUMFS" program
     quorumfs init "$DIR" --closed yes --advertise 127.0.0.1:1
     fails_with 'cannot be read: Permission denied' as_nobody check "$DIR"
     allow_log 'advertise opens no port'
     daemon_start
-    fails_with 'only root' as_nobody invite "$MNT"
+    fails_with 'only root' as_nobody member add --mount "$MNT"
 }
 
 @test "the log says that advertise alone opens no port" {
@@ -55,9 +55,9 @@ stop_background() { unmount "$MNT" && wait_until 10 flock -n "$DIR/lock" true; }
     grep 'advertise opens no port: also set listen' "$MNT.log"
 }
 
-@test "invite asks for an address before it advises to close the cluster" {
+@test "member add asks for an address before it advises to close the cluster" {
     daemon_start
-    fails_with 'start one with the setting listen' quorumfs invite "$MNT"
+    fails_with 'start one with the setting listen' quorumfs member add --mount "$MNT"
 }
 
 @test "quotes around a setting and an IPv6 address without brackets are named" {

@@ -139,13 +139,13 @@ load ../lib/commands
     allow_coming_and_going
     quorumfs init "$DIR" --listen "127.0.0.1:$port" --closed yes
     daemon_start
-    quorumfs invite | fold -w 60 | sed 's/$/\r/' | iconv -t UTF-16 >line
-    quorumfs init second --join-file line --listen "127.0.0.1:$((port + 1))"
-    quorumfs invite | quorumfs init third --join - --listen "127.0.0.1:$((port + 2))"
+    quorumfs member add | fold -w 60 | sed 's/$/\r/' | iconv -t UTF-16 >line
+    quorumfs join second line --listen "127.0.0.1:$((port + 1))"
+    quorumfs member add | quorumfs join third - --listen "127.0.0.1:$((port + 2))"
     same members "$(setting_of "$MNT/.quorum/status" members)" 3
-    ends_with 1 'standard input has no join token' quorumfs init fourth --join - </dev/null
+    ends_with 1 'standard input has no join token' quorumfs join fourth - </dev/null
     fails_with 'join' quorumfs mount fourth "$MNT.4"
-    ends_with 1 'cannot read "none"' quorumfs init fifth --join-file none
+    ends_with 1 'cannot read "none"' quorumfs join fifth --join-file none
 }
 
 @test "join takes the token of member add as a word or in a file, before or after DIR" {
@@ -169,9 +169,9 @@ load ../lib/commands
     daemon_start
     allow_coming_and_going
     kill -STOP "$(daemon_pid)"
-    on_terminal "'$QUORUMFS' init second --join 127.0.0.1:$port --listen 127.0.0.1:$((port + 1))" >seen &
+    on_terminal "'$QUORUMFS' join second 127.0.0.1:$port --listen 127.0.0.1:$((port + 1))" >seen &
     pid=$!
-    quorumfs init third --join "127.0.0.1:$port" --listen "127.0.0.1:$((port + 2))" >/dev/null 2>plain &
+    quorumfs join third "127.0.0.1:$port" --listen "127.0.0.1:$((port + 2))" >/dev/null 2>plain &
     wait_until 10 grep -aq 'joining: [1-9][0-9]* s' seen || true
     kill -CONT "$(daemon_pid)"
     wait "$pid"

@@ -19,7 +19,7 @@ begin_closed() {
     port=$(next_ports)
     quorumfs init "$DIR" --listen "127.0.0.1:$((port + 1))" --closed yes "${PATIENT[@]}"
     daemon_start
-    line=$(quorumfs invite "$MNT")
+    line=$(quorumfs member add --mount "$MNT")
 }
 
 @test "a member that lives on in a container harms neither the log nor the mount of its successor" {
@@ -33,7 +33,7 @@ begin_closed() {
     umount "$MNT"
     mv "$DIR" "$DIR.before"
     grep -q 'the data directory was moved' container/.quorum/health
-    quorumfs init "$DIR" --from backup.db
+    quorumfs restore backup.db "$DIR"
     quorumfs mount "$DIR" "$MNT"
     save "$MNT/g" new
     kill -TERM "$old"
@@ -77,7 +77,7 @@ begin_closed() {
 # bats test_tags=slow
 @test "a member of several stops when its directory is deleted" {
     begin_closed
-    quorumfs init "$DIR.2" --join "$line" --listen "127.0.0.1:$port"
+    quorumfs join "$DIR.2" "$line" --listen "127.0.0.1:$port"
     second daemon_start
     second wait_until 10 has_spare_segments
     becomes role voter cat "$MNT/.quorum/members/2/role"
@@ -91,15 +91,15 @@ begin_closed() {
     begin_closed
     echo "revoke $(cut -d' ' -f1 "$MNT/.quorum/invitations")" >"$MNT/.quorum/invitations"
     fails_with 'get a new join token with "quorumfs member add"' \
-        quorumfs init "$DIR.2" --join "$line" --listen "127.0.0.1:$port"
+        quorumfs join "$DIR.2" "$line" --listen "127.0.0.1:$port"
     fails_with 'did not finish: repeat' quorumfs mount "$DIR.2" "$MNT.2"
     fails_with 'did not finish: repeat' quorumfs init "$DIR.2"
-    quorumfs init "$DIR.2" --join "$(quorumfs invite "$MNT")" --listen "127.0.0.1:$port"
+    quorumfs join "$DIR.2" "$(quorumfs member add --mount "$MNT")" --listen "127.0.0.1:$port"
     absent "$DIR.2/join"
 }
 
 @test "nor after a join whose line was damaged" {
-    fails_with 'for --join' quorumfs init "$DIR" --join qfs1abc
+    fails_with 'for --join' quorumfs join "$DIR" qfs1abc
     fails_with 'did not finish: repeat' quorumfs mount "$DIR" "$MNT"
 }
 
@@ -107,13 +107,13 @@ begin_closed() {
     needs_failpoints
     begin_closed
     QUORUMFS_FAILPOINTS=replica.join.fetched=crash \
-        run quorumfs init "$DIR.2" --join "$line" --listen "127.0.0.1:$port"
+        run quorumfs join "$DIR.2" "$line" --listen "127.0.0.1:$port"
     same members "$(cd "$MNT/.quorum/members" && echo *)" '1 2'
     fails_with 'did not finish: repeat' quorumfs mount "$DIR.2" "$MNT.2"
     cp -a "$DIR.2" clone # on another machine it must not become the same member
     fails_with 'join token is not known' \
-        quorumfs init clone --join "$line" --listen "127.0.0.1:$((port + 2))"
-    quorumfs init "$DIR.2" --join "$line" --listen "127.0.0.1:$port"
+        quorumfs join clone "$line" --listen "127.0.0.1:$((port + 2))"
+    quorumfs join "$DIR.2" "$line" --listen "127.0.0.1:$port"
     second daemon_start
     save "$MNT.2/f" joined
     same members "$(cd "$MNT/.quorum/members" && echo *)" '1 2'
@@ -123,8 +123,8 @@ begin_closed() {
 @test "a port that is in use is refused before the invitation is used" {
     begin_closed
     fails_with 'another process listens on' \
-        quorumfs init "$DIR.2" --join "$line" --listen "127.0.0.1:$((port + 1))" --timeout 100ms
-    quorumfs init "$DIR.2" --join "$line" --listen "127.0.0.1:$port"
+        quorumfs join "$DIR.2" "$line" --listen "127.0.0.1:$((port + 1))" --timeout 100ms
+    quorumfs join "$DIR.2" "$line" --listen "127.0.0.1:$port"
     run quorumfs init third --listen "127.0.0.1:$((port + 1))"
     [[ $status == 0 && $output == *'warning: init: another process listens on'* ]]
 }

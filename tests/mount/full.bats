@@ -170,7 +170,7 @@ two_members() {
     quorumfs init "$DIR" --listen "127.0.0.1:$port" "${PATIENT[@]}"
     daemon_start
     ln -s disk/data "$DIR.2"
-    quorumfs init disk/data --join "127.0.0.1:$port" --listen "127.0.0.1:$((port + 1))"
+    quorumfs join disk/data "127.0.0.1:$port" --listen "127.0.0.1:$((port + 1))"
     second daemon_start
     becomes role voter cat "$MNT/.quorum/members/2/role"
     echo standby >"$MNT/.quorum/members/2/role"

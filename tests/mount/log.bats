@@ -73,7 +73,7 @@ revision $((r + 1)) TIME  root on $HOSTNAME (member 1), mkdir
     local began=$EPOCHSECONDS
     echo 1 >f && mv f g
     quorumfs backup "$MNT" "$S/b.db"
-    quorumfs init "$S/data" --from "$S/b.db"
+    quorumfs restore "$S/b.db" "$S/data"
     sed 's/^root:/boss:/' /etc/passwd >"$S/passwd"
     printf '#!/bin/bash\nexec unshare --uts bash -c "hostname beta && exec \\"\\$@\\"" - %q "$@"\n' "$QUORUMFS" >"$S/on-beta"
     chmod +x "$S/on-beta"
@@ -226,7 +226,7 @@ Binary files a/$t/binary and b/$t/binary differ
     echo 1 >f && echo 2 >f
     before=$(rev)
     quorumfs backup "$S/b.db"
-    quorumfs init "$S/data" --from "$S/b.db"
+    quorumfs restore "$S/b.db" "$S/data"
     DIR=$S/data MNT=$S/new daemon_start
     cd "$S/new/$t"
     echo 3 >f

@@ -384,7 +384,7 @@ for e in closed, os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
 
 # A member without a quorum needs seconds to stop. Here a commit that is held makes it last.
 # bats test_tags=slow
-@test "check and init --from wait for a member whose stop takes long" {
+@test "check and restore wait for a member whose stop takes long" {
     needs_failpoints
     local check init
     held_new v
@@ -395,7 +395,7 @@ for e in closed, os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
     wait_until 10 eval '! mounted'
     "$QUORUMFS" check "$DIR" >/dev/null 3>&- &
     check=$!
-    "$QUORUMFS" init "$S/new" --from "$DIR" >/dev/null 3>&- &
+    "$QUORUMFS" restore "$DIR" "$S/new" >/dev/null 3>&- &
     init=$!
     ! timeout 7 tail --pid $check -s 0.1 -f /dev/null || fail "check did not wait" # for a member that serves it waits 5 s
     process_runs $init || fail "init did not wait"

@@ -20,7 +20,7 @@ restore() {
     last_token=$(token)
     daemon_stop
     DIR=$S/new
-    quorumfs init "$DIR" --from "$S/backup.db" "$@"
+    quorumfs restore "$S/backup.db" "$DIR" "$@"
     daemon_start
     cd "$MNT/.quorum" || return 1
 }
@@ -53,13 +53,13 @@ restore() {
 @test "the jump can be chosen, or left out" {
     restore --bump-revision 0
     same revision "$(rev)" "$backup"
-    fails_with '"1e9" for --bump-revision' quorumfs init "$S/x" --from "$DIR" --bump-revision 1e9
-    fails_with 'exclude each other' quorumfs init "$S/x" --join 127.0.0.1:1 --bump-revision 5
+    fails_with '"1e9" for --bump-revision' quorumfs restore "$DIR" "$S/x" --bump-revision 1e9
+    fails_with 'exclude each other' quorumfs join "$S/x" 127.0.0.1:1 --bump-revision 5
 }
 
 @test "a backup that is missing is named, also with a list of members" {
     fails_with "cannot open \"$S/none.db\": No such file" \
-        quorumfs init "$S/x" --id 1 --cluster 1=127.0.0.1:1,2=127.0.0.1:2 --from "$S/none.db"
+        quorumfs restore "$S/none.db" "$S/x" --id 1 --cluster 1=127.0.0.1:1,2=127.0.0.1:2
 }
 
 @test "a mount after an interrupted restore creates no empty tree, and the restore can be repeated" {
@@ -69,11 +69,11 @@ restore() {
     cp "$MNT/.quorum/snapshot.db" backup.db
     daemon_stop
     DIR=$S/new
-    QUORUMFS_FAILPOINTS=replica.init.raft=crash run quorumfs init "$DIR" --from "$S/backup.db"
+    QUORUMFS_FAILPOINTS=replica.init.raft=crash run quorumfs restore "$S/backup.db" "$DIR"
     same "status of the restore" "$status" 137
-    fails_with 'No such file' quorumfs init "$DIR" --from typo.db
+    fails_with 'No such file' quorumfs restore typo.db "$DIR"
     fails_with 'did not finish: repeat quorumfs restore' quorumfs mount "$DIR" "$MNT"
-    quorumfs init "$DIR" --from "$S/backup.db"
+    quorumfs restore "$S/backup.db" "$DIR"
     daemon_start
     holds "$MNT/f" 'precious\n'
     absent "$DIR/restoring"

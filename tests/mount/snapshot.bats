@@ -17,10 +17,10 @@ teardown() {
     return $rc
 }
 
-# new_cluster ARG...: init with these arguments; `new_mount` mounts it beside the first.
+# new_cluster BACKUP ARG...: restore with these arguments; `new_mount` mounts it beside the first.
 new_cluster() {
     rm -rf "$S/new"
-    within 30 "$QUORUMFS" init "$S/new" "$@" 3>&-
+    within 30 "$QUORUMFS" restore "$1" "$S/new" "${@:2}" 3>&-
 }
 
 new_mount() {
@@ -89,7 +89,7 @@ refused() { # refused TEXT ARG...: one line that says so, and nothing is made
     wait $writer || true
     [ "$(sqlite3 "$S/6.db" 'SELECT rev FROM meta')" -gt "$(sqlite3 "$S/1.db" 'SELECT rev FROM meta')" ]
     for i in 1 2 3 4 5 6; do
-        new_cluster --from "$S/$i.db" # which checks every invariant
+        new_cluster "$S/$i.db" # which checks every invariant
     done
 }
 
@@ -175,12 +175,12 @@ E
 
 # ---- New clusters ------------------------------------------------------------------------------------------------------------------
 
-@test "init --from brings the tree, its history and its settings back" {
+@test "restore brings the tree, its history and its settings back" {
     local r N
     mkdir d; echo 1 >d/f; chmod 640 d/f; setfattr -n user.a -v 1 d/f; r=$(rev); echo 2 >d/f; ln -s f d/l
     x "echo 3G > $Q/config/quota"
     cp "$Q/snapshot.db" "$S/b.db"
-    new_cluster --from "$S/b.db" --max-value 2M
+    new_cluster "$S/b.db" --max-value 2M
     "$QUORUMFS" check "$S/new" >"$S/check" || fail "$(cat "$S/check")"
     new_mount
     diff -r --no-dereference d "$N/${T##*/}/d"
@@ -201,17 +201,17 @@ E
     echo v >f
     cp "$Q/snapshot.db" "$S/b.db"
     echo text >"$S/text"
-    refused 'is not a snapshot' --from "$S/text"
-    refused 'No such file' --from "$S/none"
+    refused 'is not a snapshot' "$S/text"
+    refused 'No such file' "$S/none"
     sqlite3 "$S/foreign" 'CREATE TABLE t(x)'
-    refused 'is not a snapshot' --from "$S/foreign"
+    refused 'is not a snapshot' "$S/foreign"
     head -c 30000 "$S/b.db" >"$S/short"
-    refused 'truncated' --from "$S/short"
+    refused 'truncated' "$S/short"
     cp "$S/b.db" "$S/changed"
     sqlite3 "$S/changed" "UPDATE node SET mode = 511 WHERE name = CAST('f' AS BLOB)"
-    refused 'damaged' --from "$S/changed"
-    refused 'no cluster' --from "$S"
-    fails_with 'needs a value' "$QUORUMFS" init "$S/new2" --from
+    refused 'damaged' "$S/changed"
+    refused 'no cluster' "$S"
+    fails_with 'DIR is missing' "$QUORUMFS" restore "$S/new2"
 }
 
 flip() { # flip FILE OFFSET: one bit
@@ -230,7 +230,7 @@ f = open(sys.argv[1], "r+b"); f.seek(int(sys.argv[2])); b = f.read(1)[0]; f.seek
         off=$(((RANDOM * 32768 + RANDOM) % size))
         cp "$S/b.db" "$S/x.db"
         flip "$S/x.db" $off
-        if new_cluster --from "$S/x.db" >"$S/out" 2>&1; then
+        if new_cluster "$S/x.db" >"$S/out" 2>&1; then
             "$QUORUMFS" check "$S/new" >"$S/check" || fail "byte $off: $(cat "$S/check")"
         fi
     done
@@ -241,10 +241,10 @@ f = open(sys.argv[1], "r+b"); f.seek(int(sys.argv[2])); b = f.read(1)[0]; f.seek
     DIR=$S/old MNT=$QFS_ROOT/old daemon_start
     mkdir "$QFS_ROOT/old/d"
     echo kept >"$QFS_ROOT/old/d/f"
-    fails_with 'is served by' new_cluster --from "$S/old"
+    fails_with 'is served by' new_cluster "$S/old"
     MNT=$QFS_ROOT/old daemon_kill
     cd "$T"
-    new_cluster --from "$S/old"
+    new_cluster "$S/old"
     "$QUORUMFS" check "$S/new" >"$S/check" || fail "$(cat "$S/check")"
     new_mount
     holds "$N/d/f" 'kept\n'
@@ -267,7 +267,7 @@ f = open(sys.argv[1], "r+b"); f.seek(int(sys.argv[2])); b = f.read(1)[0]; f.seek
     rm "$S"/old/state-1.db*
     cp "$S"/db/state-1.db* "$S/old/"
     read_only "$S/old"
-    new_cluster --from "$S/old" >"$S/said" 2>&1 || fail "$(cat "$S/said")"
+    new_cluster "$S/old" >"$S/said" 2>&1 || fail "$(cat "$S/said")"
     umount "$S/old"
     grep -q 'applied what only the log of ".*" had entries=[0-9]* last=[0-9]*' "$S/said" || fail "$(cat "$S/said")"
     "$QUORUMFS" check "$S/new" >"$S/check" || fail "$(cat "$S/check")"
@@ -293,10 +293,10 @@ f = open(sys.argv[1], "r+b"); f.seek(int(sys.argv[2])); b = f.read(1)[0]; f.seek
     cp "$S"/db/state-1.db* "$S/old/"
     segment=$(ls "$S"/old/raft/0* | tail -n 1)
     flip "$segment" 60
-    refused 'is damaged after index' --from "$S/old"
-    refused 'a copy of this one without "raft"' --from "$S/old"
+    refused 'is damaged after index' "$S/old"
+    refused 'a copy of this one without "raft"' "$S/old"
     mv "$S/old/raft" "$S/raft"
-    new_cluster --from "$S/old" >"$S/said" 2>&1 || fail "$(cat "$S/said")"
+    new_cluster "$S/old" >"$S/said" 2>&1 || fail "$(cat "$S/said")"
     new_mount
     holds "$N/a" 'a\n'
     [ ! -e "$N/b" ]

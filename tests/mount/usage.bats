@@ -22,7 +22,7 @@ widest() { sed 's/\x1b\[[0-9]*m//g' | tr -d '\r' | wc -L; }
     same value "$(quorumfs get "$MNT" "$t/f")" v
     same members "$(quorumfs --json member list "$MNT" | json 'j["members"][0]["leader"]')" True
     same job "$(quorumfs lock "$MNT" db -- echo "$MNT")" "$MNT"
-    ends_with 1 'the last voter' quorumfs remove "$MNT" 1
+    ends_with 1 'the last voter' quorumfs member remove "$MNT" 1
     ends_with 2 'one argument too many' quorumfs publish "$S" "$T/a" "$MNT"
 }
 

@@ -168,9 +168,14 @@ publish_first() { # mount|token
     quorumfs publish src "$T/app"
     from=("$T/app")
     [ "$1" = token ] || return 0
-    quorumfs invite "$MNT" --name "${T##*/}" --only "${T##*/}/app" >token
+    if [[ $(quorumfs version) = *' 0.'[45].* ]]; then # these know only the words of their time
+        quorumfs invite "$MNT" --name "${T##*/}" --only "${T##*/}/app" >token
+        from=("${T##*/}/app" --line "$S/token")
+    else
+        quorumfs token create "${T##*/}" --mount "$MNT" --read "${T##*/}/app" >token
+        from=("${T##*/}/app" --token-file "$S/token")
+    fi
     chmod a+r token # several users follow with it
-    from=("${T##*/}/app" --line "$S/token")
 }
 
 home_of() { install -d -o "${UIDS[$1]}" "$S/$1" && echo "$S/$1"; }

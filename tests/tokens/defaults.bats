@@ -116,7 +116,7 @@ other_group() {
 @test "a setgid directory names the group too" {
     chgrp 77 "$M1/$T/nginx/conf" && chmod 640 "$M1/$T/nginx/conf"
     install -d -m 2755 -o 54321 -g 77 live
-    invite --only "$T/nginx"
+    make_token --read "$T/nginx"
     stranger follow "$T/nginx" live --plain --once --state state --token-file line
     reads live/conf 77
 }

@@ -36,8 +36,8 @@ change_some() {
 @test "the copy comes to equal the tree over kills, compactions and wipes" {
     local round id
     RANDOM=$QFS_SEED
-    invite --only "$T/nginx"
-    start_stranger follow "$T/nginx" live --line line
+    make_token --read "$T/nginx"
+    start_stranger follow "$T/nginx" live --token-file line
     for round in {1..12}; do
         id=$(wait_until 60 member_of "$job" >/dev/null && member_of "$job")
         ((id == 1)) || member_kill "$id"
@@ -60,8 +60,8 @@ change_some() {
 # bats test_tags=slow
 @test "publish --wait waits for the only follower, whose member has just fallen silent" {
     local id other status=0
-    invite --only "$T/nginx"
-    start_stranger follow "$T/nginx" live --line line
+    make_token --read "$T/nginx"
+    start_stranger follow "$T/nginx" live --token-file line
     has conf 1
     id=$(member_of "$job") && other=$(others "$id" | head -1)
     hand_over "$other"
@@ -76,9 +76,9 @@ change_some() {
 
 # bats test_tags=slow
 @test "a token without a follower does not make --undo wait until a short delay is over" {
-    invite --only "$T/nginx"
+    make_token --read "$T/nginx"
     quorumfs token create "$T-spare" --read "$T/nginx" --mount "$M1" -o spare
-    start_stranger follow "$T/nginx" live --line line --delay 15s
+    start_stranger follow "$T/nginx" live --token-file line --delay 15s
     has conf 1
     rollout_says '1 runs it'
     mkdir src && echo 2 >src/conf
@@ -89,8 +89,8 @@ change_some() {
 # bats test_tags=slow
 @test "nor does a delayed follower that connects only during the wait" {
     local id publisher
-    invite --only "$T/nginx"
-    start_stranger follow "$T/nginx" live --line line --delay 15s
+    make_token --read "$T/nginx"
+    start_stranger follow "$T/nginx" live --token-file line --delay 15s
     has conf 1
     id=$(member_of "$job")
     kill -STOP "$job"
@@ -110,13 +110,13 @@ change_some() {
 @test "a member that lags sends nothing that was written after the revocation" {
     local id other
     needs_failpoints
-    invite --only "$T/nginx"
+    make_token --read "$T/nginx"
     for id in $(members); do
         member_end "$id"
         QUORUMFS_FAILPOINTS="replica.store=hold:$S/hold$id" members_start "$id"
     done
     wait_all_serve && cd "$S"
-    start_stranger follow "$T/nginx" live --line line
+    start_stranger follow "$T/nginx" live --token-file line
     has conf 1
     id=$(member_of "$job") && other=$(others "$id" | head -1)
     hand_over "$other"
@@ -130,8 +130,8 @@ change_some() {
 # bats test_tags=slow
 @test "an announced file outlives its member without a write, and goes when its machine dies" {
     local id before keeper
-    invite --write "$T/up"
-    start_stranger announce "$T/up" here --ttl 6s --line line -- tail -f /dev/null
+    make_token --announce "$T/up"
+    start_stranger announce "$T/up" here --ttl 6s --token-file line -- tail -f /dev/null
     wait_until 60 file_is 1 "$T/up" here
     before=$(getfattr --only-values -n user.quorum.mod_revision "$M1/$T/up")
     keeper=$(wait_until 30 pgrep -P "$job" >/dev/null && pgrep -P "$job")
@@ -148,8 +148,8 @@ change_some() {
 # bats test_tags=slow
 @test "an announced file outlives a member that hangs" {
     local id before keeper
-    invite --write "$T/up"
-    start_stranger announce "$T/up" here --ttl 9s --line line -- tail -f /dev/null
+    make_token --announce "$T/up"
+    start_stranger announce "$T/up" here --ttl 9s --token-file line -- tail -f /dev/null
     wait_until 60 file_is 1 "$T/up" here
     keeper=$(wait_until 30 pgrep -P "$job" >/dev/null && pgrep -P "$job")
     id=$(wait_until 60 member_of "$keeper" >/dev/null && member_of "$keeper")
@@ -168,8 +168,8 @@ change_some() {
 # bats test_tags=slow
 @test "a follower that is connected learns of a member's new address" {
     local id port
-    invite --only "$T/nginx"
-    start_stranger follow "$T/nginx" live --line line
+    make_token --read "$T/nginx"
+    start_stranger follow "$T/nginx" live --token-file line
     has conf 1
     id=$(wait_until 60 member_of "$job" >/dev/null && member_of "$job")
     id=$((id == 3 ? 2 : 3)) port=$(free_port)
@@ -184,8 +184,8 @@ change_some() {
 
 # bats test_tags=slow
 @test "a token ends at its time, also for a follower that is connected" {
-    invite --only "$T/nginx" --for 5s
-    start_stranger follow "$T/nginx" live --line line
+    make_token --read "$T/nginx" --for 5s
+    start_stranger follow "$T/nginx" live --token-file line
     wait_until 60 grep 'it was revoked, has expired' out
     quorumfs status "$M1" --parts | grep -E "^  $T +ended +0"
 }
@@ -193,26 +193,26 @@ change_some() {
 # bats test_tags=slow
 @test "after a restore a member without a mount serves the token, and manages tokens" {
     local data=$QFS_ROOT/restored
-    invite --only "$T/nginx"
+    make_token --read "$T/nginx"
     echo 2 >"$M1/$T/nginx/conf"
     quorumfs backup "$M1" backup.db
-    quorumfs init "$data" --from backup.db --listen "127.0.0.1:$(free_port)" 2>&1 | grep 'revoked after the backup are valid again'
+    quorumfs restore backup.db "$data" --listen "127.0.0.1:$(free_port)" 2>&1 | grep 'revoked after the backup are valid again'
     "$QUORUMFS" serve "$data" >served 2>&1 3>&- &
     jobs+=("$!")
     wait_until 60 eval "quorumfs invite '$data' --members >members"
     echo 3 >"$M1/$T/nginx/conf"
     cat members >>line
-    stranger follow "$T" live --line line --once
+    stranger follow "$T" live --token-file line --once
     holds live/nginx/conf '2\n'
     quorumfs control parts "add $T read $T/db" --mount "$data"
     quorumfs control parts "drop $T read $T/nginx" --mount "$data"
-    stranger follow "$T" live --line line --once
+    stranger follow "$T" live --token-file line --once
     same names "$(names)" 'db db/password'
     fails_with 'begins with a dot' quorumfs control parts "add $T read .x" --mount "$data"
     quorumfs status "$data" --parts --json | json "[p['last_used'] > 0 for p in j['parts'] if p['name'] == '$T']" | grep True
     quorumfs control parts "remove $T" --mount "$data"
-    ends_with 3 'do not know this token' stranger follow "$T" live --line line --once
-    quorumfs invite "$data" --name new --only "$T/nginx" >line
+    ends_with 3 'do not know this token' stranger follow "$T" live --token-file line --once
+    quorumfs token create new --mount "$data" --read "$T/nginx" >line
     chown 54321 line
-    stranger follow "$T/nginx" new --line line --once
+    stranger follow "$T/nginx" new --token-file line --once
 }

@@ -166,8 +166,8 @@ coming_and_going() {
 @test "the directories on the way to a token's paths keep their modes, and a vanished path blocks no other" {
     chmod 700 "$M1/$T/db"
     chgrp 54321 "$M1/$T/db" # the follower's, so that the copy has the group's rights too
-    invite --only "$T/nginx" --only "$T/db/password"
-    start_stranger follow "$T" live --line line
+    make_token --read "$T/nginx" --read "$T/db/password"
+    start_stranger follow "$T" live --token-file line
     has db/password hunter2
     same mode "$(stat -Lc %a live/db)" 700
     chmod 750 "$M1/$T/db" && wait_until 60 eval '[ "$(stat -Lc %a live/db)" = 750 ]'

@@ -9,10 +9,10 @@ load tokens
 
 setup_file() { cluster_file 3 && allow_log 'parts: |control: |replica: there is no session yet|timed out'; }
 teardown_file() { cluster_file_end; }
-setup() { enter_token_test && invite --only "$T/nginx" && mkdir src && address=$(<"$M1/.quorum/members/1/address"); }
+setup() { enter_token_test && make_token --read "$T/nginx" && mkdir src && address=$(<"$M1/.quorum/members/1/address"); }
 teardown() { leave_token_test; }
 
-follower() { start_stranger follow "$T/nginx" "$@" --line line; }
+follower() { start_stranger follow "$T/nginx" "$@" --token-file line; }
 publish() { echo "$1" >src/conf && quorumfs publish src "$M1/$T/nginx" --wait --undo; }
 
 @test "nobody waits for a run with --once that has come just after a removal" {
@@ -135,7 +135,7 @@ come_and_go() {
 @test "of 100 good publishes while followers come and go, none is undone" {
     local i all=() failed=0
     follower canary && rollout_says '1 runs it'
-    for i in 'a --line line' 'b --line line --plain' c; do
+    for i in 'a --token-file line' 'b --token-file line --plain' c; do
         # shellcheck disable=SC2086
         come_and_go $i 3>&- &
         all+=("$!")

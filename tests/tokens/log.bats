@@ -326,7 +326,7 @@ dry run: 0 to add, 1 to change, 0 to remove"
 }
 
 @test "a dry run fails at the socket of a reader that may only read" {
-    quorumfs init reader --join "$(quorumfs invite "$M1" --reader --leaf --read-only)"
+    quorumfs join reader "$(quorumfs member add --mount "$M1" --reader --leaf --read-only)"
     "$QUORUMFS" serve reader --etcd off &>out 3>&- &
     jobs+=("$!")
     wait_until 60 quorumfs get --mount "$S/reader" "$T/conf/a"
@@ -336,7 +336,7 @@ dry run: 0 to add, 1 to change, 0 to remove"
 }
 
 @test "at the socket of a reader with --write, it fails outside those paths" {
-    quorumfs init confined --join "$(quorumfs invite "$M1" --reader --leaf --write "$T/own")"
+    quorumfs join confined "$(quorumfs member add --mount "$M1" --reader --leaf --write "$T/own")"
     "$QUORUMFS" serve confined --etcd off &>out 3>&- &
     jobs+=("$!")
     wait_until 60 quorumfs get --mount "$S/confined" "$T/conf/a"

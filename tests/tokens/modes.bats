@@ -31,8 +31,8 @@ once() { quorumfs follow --once --state state "$tree" "$@"; }
 }
 
 @test "rollout and --wait show a closed directory, and still succeed" {
-    invite --only "$T/nginx"
-    start_stranger follow "$T/nginx" live --plain --state state --mode 644 --line line
+    make_token --read "$T/nginx"
+    start_stranger follow "$T/nginx" live --plain --state state --mode 644 --token-file line
     rollout_says '1 runs it'
     mkdir src && touch src/conf
     mkdir -m 700 src/keys

@@ -116,7 +116,7 @@ files() { (cd "${1:-etc}" && grep -rs '' . | sort | xargs); }
 
 @test "after a lost state, a follower without root does not bring back an older read-only file" {
     setfattr -n user.probe . || skip "TMPDIR has no extended attributes"
-    invite --only "$T/nginx"
+    make_token --read "$T/nginx"
     plain() { stranger follow --plain --once --state state --mode 400 --token-file line "$T/nginx" own; }
     plain
     rm -r state && echo 2 >"$tree/conf" && plain

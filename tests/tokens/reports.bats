@@ -12,10 +12,10 @@ teardown_file() { cluster_file_end; }
 setup() { enter_token_test && tree=$M1/$T/nginx; }
 teardown() { leave_token_test; }
 
-follower() { start_stranger follow "$T/nginx" "$@" --line line; }
+follower() { start_stranger follow "$T/nginx" "$@" --token-file line; }
 
 @test "on a terminal each follower has a row, and a refusal is printed once" {
-    invite --only "$T/nginx"
+    make_token --read "$T/nginx"
     follower a
     follower b --check '! grep typo conf'
     follower c --delay 10h
@@ -32,7 +32,7 @@ token_end() { awk '$1 == "quorumfs_followers_token_end_timestamp_seconds" { prin
 expire() { date -ud "$2" +'until %FT%TZ' >>"$M1/.quorum-parts/$1"; }
 
 @test "before a token of followers expires, all warn and none fails" {
-    invite --only "$T/nginx" --for 15d
+    make_token --read "$T/nginx" --for 15d
     quorumfs token create "unused$T" --read "$T" --for 1d -o unused --mount "$M1"
     follower a
     rollout_says '1 runs it'
@@ -48,10 +48,10 @@ expire() { date -ud "$2" +'until %FT%TZ' >>"$M1/.quorum-parts/$1"; }
 }
 
 @test "a token that expires during a wait undoes nothing, and fails rollout until it is revoked" {
-    invite --only "$T/nginx"
-    quorumfs invite "$M1" --name "canary$T" --only "$T/nginx" >canary
+    make_token --read "$T/nginx"
+    quorumfs token create "canary$T" --mount "$M1" --read "$T/nginx" >canary
     chown 54321 canary
-    start_stranger follow "$T/nginx" b --line canary
+    start_stranger follow "$T/nginx" b --token-file canary
     mkfifo -m 666 go
     follower a --timeout 5m --check "! grep 2 conf || { touch $S/checks; read x <$S/go; }"
     rollout_says '2 run it'
@@ -69,9 +69,9 @@ expire() { date -ud "$2" +'until %FT%TZ' >>"$M1/.quorum-parts/$1"; }
 @test "days after an expiry, rollout still shows the followers that it has cut off, and no others" {
     local name
     for name in cut stopped killed; do
-        quorumfs invite "$M1" --name $name --only "$T/nginx" >$name.token
+        quorumfs token create $name --mount "$M1" --read "$T/nginx" >$name.token
         chown 54321 $name.token
-        start_stranger follow "$T/nginx" $name --line $name.token
+        start_stranger follow "$T/nginx" $name --token-file $name.token
     done
     rollout_says '3 run it'
     kill "${jobs[1]}"
@@ -91,7 +91,7 @@ expire() { date -ud "$2" +'until %FT%TZ' >>"$M1/.quorum-parts/$1"; }
 
 @test "token list shows whether an old secret is in use" {
     old_use() { quorumfs token list --mount "$M1" | grep "^$T .*old secret: last used $1"; }
-    invite --only "$T/nginx"
+    make_token --read "$T/nginx"
     follower a
     rollout_says '1 runs it'
     quorumfs token rotate "$T" --grace 1d -o new --mount "$M1"
@@ -105,7 +105,7 @@ expire() { date -ud "$2" +'until %FT%TZ' >>"$M1/.quorum-parts/$1"; }
 
 # bats test_tags=slow
 @test "followers that are stopped while their member pauses count as departed" {
-    invite --only "$T/nginx"
+    make_token --read "$T/nginx"
     follower a
     follower b
     rollout_says '2 run it'
@@ -118,7 +118,7 @@ expire() { date -ud "$2" +'until %FT%TZ' >>"$M1/.quorum-parts/$1"; }
 
 # bats test_tags=slow
 @test "a follower that gets SIGTERM just before its wait departs without awaiting the answer" {
-    invite --only "$T/nginx"
+    make_token --read "$T/nginx"
     follower a
     rollout_says '1 runs it'
     within 120 strace -p "${jobs[-1]}" -o trace -e trace=sendto,recvfrom -e inject=sendto:signal=TERM:when=1 3>&-

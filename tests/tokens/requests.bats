@@ -83,10 +83,10 @@ address_of() { cat "$M1/.quorum/members/$1/address"; }
 # bats test_tags=slow
 @test "a follower that is killed during --wait fails it" {
     quorumfs token create "ci$T" --publish "$T/nginx" -o token --mount "$M1"
-    invite --only "$T/nginx"
-    start_stranger follow "$T/nginx" other --line line
+    make_token --read "$T/nginx"
+    start_stranger follow "$T/nginx" other --token-file line
     # shellcheck disable=SC2016
-    start_stranger follow "$T/nginx" live --line line --check '! grep deadly conf || kill -9 $PPID'
+    start_stranger follow "$T/nginx" live --token-file line --check '! grep deadly conf || kill -9 $PPID'
     rollout_says '2 run it'
     mkdir src && echo deadly >src/conf
     fails_with 'was not taken in time' quorumfs publish src "$T/nginx" --wait --undo --timeout 5s --token-file token

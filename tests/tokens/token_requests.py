@@ -49,8 +49,10 @@ def mixed_rights() -> None:
 
 def rights() -> None:
     os.setxattr(HERE / "conf", "user.note", b"private")
-    paths = ["--only", TOP.decode(), "--write", TOP.decode()]
-    old = wire.connect(wire.Line(quorumfs("invite", "--name", NAME, *paths)))
+    paths = ["--read", TOP.decode(), "--announce", TOP.decode()]
+    line, file = quorumfs("token", "create", NAME, *paths), MOUNT / ".quorum-parts" / NAME
+    subprocess.run(["sed", "-i", "/^#!/d", file], check=True)  # as 0.5.0 writes it
+    old = wire.connect(wire.Line(line))
     historian = wire.connect(token("--history", "h"))
     publisher = wire.connect(token("--publish", "p"))
     head = publisher.head()

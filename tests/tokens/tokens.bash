@@ -31,8 +31,8 @@ start_stranger() {
     jobs+=("$job")
 }
 
-# invite ARGUMENT...: the token $T goes to the file `line`.
-invite() { quorumfs invite "$M1" --name "$T" "$@" >line && chown 54321 line; }
+# make_token ARGUMENT...: the token $T goes to the file `line`.
+make_token() { quorumfs token create "$T" --mount "$M1" "$@" >line && chown 54321 line; }
 has() { wait_until 60 grep -qx "$2" "$live/$1"; }
 names() { (cd "$live/..data" && find . -mindepth 1 -printf '%P\n' | LC_ALL=C sort | xargs); }
 rollout_says() { wait_until 60 eval "quorumfs rollout '$M1/$T' | grep -F '$1'"; }

@@ -82,7 +82,7 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
 }
 
 @test "join tokens are listed and revoked" {
-    quorumfs invite "$M1" -o join
+    quorumfs member add --mount "$M1" -o join
     token revoke "$(token list --json | json 'j["join_tokens"][0]["name"]')"
     same invitations "$(cat "$M1/.quorum/invitations")" ''
 }
@@ -108,11 +108,12 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     sed -i "s|^read $T/nginx|read '$T/nginx' # ticket 12|" "$file"
     same names "$(stranger ls "$T" | xargs)" "$T/db #1/ $T/nginx/"
     token revoke "$T"
-    invite --only "$T/nginx" --only "$T/db #1" # such a file is as 0.5.0 writes it
+    make_token --read "$T/nginx" --read "$T/db #1"
+    sed -i '/^#!/d; s/"//g' "$file" # as 0.5.0 writes it
     same names "$(stranger ls "$T" --token-file line | xargs)" "$T/db #1/ $T/nginx/"
-    stranger follow "$T" live --line line --once
+    stranger follow "$T" live --token-file line --once
     sed -i "s|^read $T/nginx|& # ticket 12|" "$file"
-    ends_with 3 invalid stranger follow "$T" live --line line --once
+    ends_with 3 invalid stranger follow "$T" live --token-file line --once
     has nginx/conf 1
     wait_until 60 says 1 "$T is invalid: a path has quotes or a comment"
     token update "$T" --read "$T/nginx"
@@ -127,7 +128,7 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     export QUORUMFS_VIA=$address
     start_stranger announce "$T/up/a" 1 --ttl 3s -- sh -c 'touch began; exec sleep 600'
     wait_until 60 test -e began
-    stranger init data --from b.db --listen "$address" # all keys are new
+    stranger restore b.db data --listen "$address" # all keys are new
     start_stranger serve data --etcd "http://127.0.0.1:$(free_port)"
     wait_until 60 stranger get "$T/up/a" --mount data
     stranger put "$T/nginx/conf" successor --mount data
@@ -146,7 +147,7 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     create --announce "$T/up" --via "$address"
     export QUORUMFS_VIA=$address
     quorumfs backup "$M1" b.db && chmod a+r b.db
-    stranger init data --from b.db --listen "$address"
+    stranger restore b.db data --listen "$address"
     touch hold
     QUORUMFS_FAILPOINTS=replica.session=hold:$S/hold start_stranger serve data --etcd "http://127.0.0.1:$(free_port)"
     wait_until 60 grep -q 'member 1 leads' "$S/out"
@@ -208,8 +209,8 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     address=127.0.0.1:$(free_port)
     create --publish "$T/nginx" --via "$address"
     quorumfs backup "$M1" b.db && chmod a+r b.db
-    stranger init first --from b.db --listen "$address" --bump-revision 1000
-    stranger init second --from b.db --listen "$address"
+    stranger restore b.db first --listen "$address" --bump-revision 1000
+    stranger restore b.db second --listen "$address"
     export QUORUMFS_VIA=$address
     start_stranger serve first --etcd "http://127.0.0.1:$(free_port)"
     wait_until 60 stranger get "$T/nginx/conf"
@@ -227,7 +228,7 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     local address
     address=127.0.0.1:$(free_port)
     quorumfs backup "$M1" b.db && chmod a+r b.db
-    for data in first second; do stranger init $data --from b.db --listen "$address"; done
+    for data in first second; do stranger restore b.db $data --listen "$address"; done
     start_stranger serve first --etcd "http://127.0.0.1:$(free_port)"
     wait_until 60 stranger token create "$T" --read "$T/nginx" --mount first -o token
     start_stranger follow "$T/nginx" live

@@ -29,7 +29,7 @@ by_echo() { echo v >"$M1/$1"; }
 by_etcd() { ctl put "/$1" v; }
 by_lease() { mkdir "$M1/.quorum/leases/l" && echo v >"$M1/.quorum/leases/l/keys/$1"; }
 by_announce() { background "$QUORUMFS" announce "$M1/$1" v -- tail -f /dev/null; }
-by_token() { background "$QUORUMFS" announce "$1" v --line token -- tail -f /dev/null; }
+by_token() { background "$QUORUMFS" announce "$1" v --token-file token -- tail -f /dev/null; }
 by_publish() { mkdir src && echo v >"src/${1#*/}" && quorumfs publish src "$M1/$T"; }
 
 by_transaction() {
@@ -39,14 +39,14 @@ by_transaction() {
 
 @test "inotify, streams, etcd's watches and followers hear of each kind of writer" {
     local way revision
-    quorumfs invite "$M1" --name w --only "$T" --write "$T" >token
+    quorumfs token create w --mount "$M1" --read "$T" --announce "$T" >token
     chown 54321 token
     revision=$(on 1 rev)
     watch inotify -m --format '%e %f' -e create,close_write "$M1/$T"
     background cat "$M1/.quorum/since/$revision/$T/.events" >stream
     background etcdctl --endpoints "$ETCD" watch --prefix "/$T/" --rev "$revision" >etcd
     background "$QUORUMFS" follow "$M1/$T" mounted
-    background "$QUORUMFS" follow "$T" remote --line token
+    background "$QUORUMFS" follow "$T" remote --token-file token
     for way in publish echo transaction etcd lease announce token; do
         "by_$way" "$T/$way"
         wait_until 30 grep -qx "CLOSE_WRITE,CLOSE $way" inotify

@@ -44,8 +44,8 @@ class World:
             (mount / directory).mkdir(parents=True)
         (mount / "in/old").write_text(f"{MARKER}: an old version")
         (mount / "in/old").write_text("present")
-        options = [word for path in PART + ["tick"] for word in ("--only", path)]
-        command = [os.environ["QUORUMFS"], "invite", str(mount), "--name", "w", *options]
+        options = [word for path in PART + ["tick"] for word in ("--read", path)]
+        command = [os.environ["QUORUMFS"], "token", "create", "w", "--mount", str(mount), *options]
         line = wire.Line(subprocess.run(command, capture_output=True, text=True, check=True).stdout)
         self.connection = wire.Connection(line)
         self.record: list[object] = [wire.texts(self.connection.hello()[1], 1)]

@@ -55,7 +55,7 @@ class Fleet:
         )
         self.real = [
             subprocess.Popen(
-                [cluster.program, "follow", "conf", copy, "--line", line],
+                [cluster.program, "follow", "conf", copy, "--token-file", line],
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
             )
@@ -125,8 +125,8 @@ def run_tokens(options: argparse.Namespace, stack: contextlib.ExitStack, folder:
     for name in "conf", "outside":
         (cluster.mount(0) / name).mkdir()
     (cluster.mount(0) / "conf/f").write_text("first")
-    invite = [cluster.program, "invite", str(cluster.mount(0)), "--name", "all", "--only", "conf"]
-    (folder / "line").write_bytes(subprocess.check_output(invite))
+    create = [cluster.program, "token", "create", "all", "--read", "conf", "--mount"]
+    (folder / "line").write_bytes(subprocess.check_output([*create, str(cluster.mount(0))]))
     rates = [write_rate(options, cluster) for _ in range(3)]
     print(f"writes without followers: {statistics.median(rates):.0f} /s")
     began, before = time.monotonic(), resident_kib(cluster)

@@ -43,9 +43,10 @@ class Readers:
         def join_one(reader: int) -> None:
             self.path("mount", reader).mkdir(parents=True)
             address = f"127.1.{reader // 250}.{reader % 250 + 1}:{PORT}"
-            run("init", self.path("data", reader), "--join", line, "--listen", address)
+            run("join", self.path("data", reader), line, "--listen", address)
 
-        line = run("invite", self.cluster.mount(0), "--reader", "--uses", len(self.all)).strip()
+        mount = self.cluster.mount(0)
+        line = run("member", "add", "--mount", mount, "--reader", "--uses", len(self.all)).strip()
         with ThreadPoolExecutor(32) as pool:
             list(pool.map(join_one, self.all))
 

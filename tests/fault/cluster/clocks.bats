@@ -106,10 +106,10 @@ tokens_for() {
     local QUORUMFS=$SICK_LIB/faketime.sh
     mkdir "$M3/conf" && write_on 3 conf/f content
     JOIN=$(INVITER=3 reader_line --for "$1")
-    quorumfs invite "$M3" --name web --only conf --for "$1" >"$QFS_ROOT/token"
+    quorumfs token create web --mount "$M3" --read conf --for "$1" >"$QFS_ROOT/token"
 }
 
-follow_once() { quorumfs follow conf "$QFS_ROOT/live" --line "$QFS_ROOT/token" --once; }
+follow_once() { quorumfs follow conf "$QFS_ROOT/live" --token-file "$QFS_ROOT/token" --once; }
 
 # A follower picks any member, so it tries several times.
 @test "tokens: a leader that is behind revives none" {
