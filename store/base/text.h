@@ -30,4 +30,8 @@ int text_escape(struct buf *out, const void *bytes, size_t len, enum text_kind k
 
 char *text_unescape(char *text); /* turns each %HH into its byte, in place */
 
+#define TEXT_BOM "\xEF\xBB\xBF"
+/* How many bytes to skip for the byte order mark that an editor has put in front: 3 or 0. */
+size_t text_bom_length(const void *text, size_t len);
+
 #endif
