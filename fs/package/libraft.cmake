@@ -6,7 +6,7 @@ function(qfs_refuse_raft found)
     list(JOIN tested_releases " or " wanted)
     unset(RAFT_FOUND CACHE) # look again next time
     message(FATAL_ERROR "quorumfs needs libraft ${wanted}, but found ${found}. Install libraft-dev (Debian 13, Ubuntu), "
-        "raft-devel (Fedora) or raft (Arch), or see \"Packages\" in .github/CONTRIBUTING.md. ${ARGN}")
+        "raft-devel (Fedora) or raft (Arch), or see fs/package/README.md. ${ARGN}")
 endfunction()
 
 pkg_check_modules(RAFT QUIET raft)

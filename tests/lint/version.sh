@@ -22,7 +22,7 @@ if [ "$logged_level" != "$level" ]; then
 fi
 
 # A pattern would also match the file of an earlier release, and the shell sorts 0.9.0 behind 0.10.0.
-if grep -noE 'quorumfs[-_](\*|[0-9]+\.)[^`]*\.(deb|rpm|tar\.gz)' README.md fs/manual/*.md .github/CONTRIBUTING.md |
+if grep -noE 'quorumfs[-_](\*|[0-9]+\.)[^`]*\.(deb|rpm|tar\.gz)' README.md fs/manual/*.md fs/package/README.md |
     grep -v "quorumfs[-_]${version}[-_]"; then
     echo "These names of files need the version $version."
     exit 1
