@@ -1,4 +1,5 @@
 /* Lookups of names beside a fork. The resolver and the clock are replaced. */
+#include <semaphore.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -16,6 +17,7 @@ enum { PATIENCE_S = 60 };
 
 static const struct address address = {.host = "silent.test", .port = "7400"};
 static pid_t parent;
+static sem_t is_resolving;
 
 int __wrap_getaddrinfo(const char *host, const char *port, const struct addrinfo *hints,
                        struct addrinfo **list);
@@ -26,6 +28,7 @@ int __wrap_getaddrinfo(const char *host, const char *port, const struct addrinfo
                        struct addrinfo **list)
 {
     (void)host, (void)port, (void)hints, (void)list;
+    sem_post(&is_resolving);
     while (getpid() == parent)
         pause();
     return EAI_NONAME;
@@ -64,12 +67,18 @@ static void a_child_does_not_wait_for_a_thread_of_its_parent(void **state)
 
     (void)state;
     parent = getpid();
+    assert_int_equal(sem_init(&is_resolving, 0, 0), 0);
     assert_int_equal(uv_loop_init(&loop), 0);
     lookup = lookup_start(&loop, &address, exit_cb, NULL);
     assert_non_null(lookup);
     lookup_cancel(lookup);
     uv_run(&loop, UV_RUN_DEFAULT);
     assert_int_equal(uv_loop_close(&loop), 0);
+    /* A thread that is still starting may hold a lock of the sanitizer's allocator, which, unlike
+     * glibc's, stays locked in a child. */
+    alarm(PATIENCE_S);
+    assert_int_equal(sem_wait(&is_resolving), 0);
+    alarm(0);
     child = fork();
     if (child == 0)
         look_up_and_exit();
