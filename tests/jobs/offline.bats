@@ -281,13 +281,23 @@ said_offline() { [ "$(grep -c 'has lost the majority' "$M1.log")" -gt "$1" ]; }
     regain_majority
 }
 
-stale_reads_a_second() {
-    within 60 python3 -I -c 'import sys, time
-n, end = 0, time.monotonic() + 2
-while time.monotonic() < end:
-    open(sys.argv[1], "rb").close()
-    n += 1
-print(n // 2)' "$M1/$T/a.conf"
+# Member 1's rate of reads, in percent of that of the reader, on which nobody locks. They take
+# turns, so that other work slows both alike, and share one processor with the program that reads.
+stale_read_rate() {
+    within 120 python3 -I -c 'import os, statistics, sys, time
+def pin(cpus):
+    for tid in 0, *sys.argv[3:]:
+        os.sched_setaffinity(int(tid), cpus)
+def read(path):
+    began = time.perf_counter()
+    open(path, "rb").close()
+    return time.perf_counter() - began
+cpus = os.sched_getaffinity(0)
+pin({min(cpus)})
+turns = [(read(sys.argv[1]), read(sys.argv[2])) for _ in range(2000)]
+pin(cpus)
+member, reader = map(statistics.median, zip(*turns))
+print(int(100 * reader / member))' "$M1/$T/a.conf" "$QFS_ROOT/mr/$T/a.conf" "$(on 1 daemon_pid)" "$(on r daemon_pid)"
 }
 
 # bats test_tags=timed
@@ -295,15 +305,15 @@ print(n // 2)' "$M1/$T/a.conf"
     local alone beside i
     use 60s --offline-reads stale --timeout 2s
     become_stale
-    alone=$(stale_reads_a_second)
+    alone=$(stale_read_rate)
     regain_majority
     actor_start A setsid
     A open 3 "$M1/$T/locks" wc
     for ((i = 0; i < 900; i++)); do A lock 3 w $((2 * i)) 1; done
     become_stale
-    beside=$(stale_reads_a_second)
+    beside=$(stale_read_rate)
     regain_majority
-    echo "# $alone reads a second, and $beside beside 900 locks" >&3
+    echo "# $alone percent of the reader's rate, and $beside beside 900 locks" >&3
     ((beside * 2 > alone))
 }
 
