@@ -206,14 +206,22 @@ int store_kv_dirs(struct store_reader *r, uint64_t *after, int n, store_kv_dir_c
  * revision checks the permissions of that revision, and asks here as well. Only readers ask: no
  * command of the log depends on this rule. ---- */
 
-/* The questions of one request. The caller sets the first two fields, and zeros the others. */
+/* The questions of one request. The caller sets the first four fields, and zeros the others. */
 struct store_today {
     struct store_user user;
+    bool (*allows)(const void *who, const struct store_attr *a,
+                   unsigned want); /* replaces `user` */
+    const void *who;
     uint64_t listed_from; /* directories from this one down must be readable, too; 0: none */
     uint64_t open_dir;    /* the user may pass this directory and all above it */
     uint64_t shut_dir;    /* the user may not pass this one, or one above it */
     int64_t rows;         /* how many inodes were looked at */
 };
+
+static inline bool store_today_is_root(const struct store_today *t)
+{
+    return !t->allows && t->user.uid == 0;
+}
 
 /* Whether the user has the rights `want` (4 read, 1 search) to an inode today, and may search all
  * directories that are above it today.

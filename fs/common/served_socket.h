@@ -6,7 +6,8 @@
  * for each. Writing SERVED_REMOVE to the directory of a member or lease stands for its rmdir.
  *
  * SERVED_CALL is followed by a Request of request.proto, and the content of its answer is a Reply.
- * A command with an access token sends the same bytes over TLS. */
+ * A command with an access token sends the same bytes over TLS, and one beside a mount writes
+ * its calls to .quorum/request. */
 #ifndef QFS_FS_SERVED_SOCKET_H
 #define QFS_FS_SERVED_SOCKET_H
 
@@ -16,6 +17,10 @@
 #define SERVED_REMOVE "remove"
 #define SERVED_CALL "call 1\n"
 #define SERVED_TTL_LEASE "ttl-" /* how the leases of `put --ttl` begin */
+/* The limits are TXN_OPS_MAX and TXN_BYTES_MAX. */
+#define SERVED_TOO_LARGE \
+    "a transaction may have at most 16384 changes and 64 MiB: do it in parts, such as one " \
+    "subdirectory at a time"
 
 /* A commit ends so many of those whose files it has removed. The others expire. */
 enum { SERVED_TTL_LEASES_DROPPED = 64 };

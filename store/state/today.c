@@ -12,6 +12,11 @@ struct last_state {
     int64_t deletion; /* the seq of the row that deleted it; 0: it exists */
 };
 
+static bool allows(const struct store_today *t, const struct store_attr *a, unsigned want)
+{
+    return t->allows ? t->allows(t->who, a, want) : kv_allows(&t->user, a, want);
+}
+
 static int last_state(struct conn *c, struct store_today *t, uint64_t ino, struct last_state *out)
 {
     struct content_at where;
@@ -51,7 +56,7 @@ static int check_heir(struct conn *c, struct store_today *t, uint64_t heir, unsi
 
     if (store_ino_kind(heir) != STORE_DIR && want & KV_SEARCH)
         want = KV_READ; /* a file cannot be searched */
-    return err || kv_allows(&t->user, &last.attr, want) ? err : QE_ACCES;
+    return err || allows(t, &last.attr, want) ? err : QE_ACCES;
 }
 
 static int check_inode(struct conn *c, struct store_today *t, uint64_t ino, unsigned want,
@@ -65,7 +70,7 @@ static int check_inode(struct conn *c, struct store_today *t, uint64_t ino, unsi
     if (err)
         return err;
     *parent = last.attr.parent;
-    if (!kv_allows(&t->user, &last.attr, want))
+    if (!allows(t, &last.attr, want))
         return QE_ACCES;
     if (!last.deletion)
         return 0;
@@ -101,7 +106,7 @@ int today_allows(struct conn *c, struct store_today *t, uint64_t ino, unsigned w
     uint64_t parent = 0;
     int err;
 
-    if (t->user.uid == 0)
+    if (store_today_is_root(t))
         return 0;
     err = check_inode(c, t, ino, want, &parent);
     if (err || ino == STORE_ROOT_INO)
@@ -118,7 +123,7 @@ int store_today_allows(struct store_reader *r, struct store_today *t, uint64_t i
 {
     int err;
 
-    if (t->user.uid == 0)
+    if (store_today_is_root(t))
         return 0;
     err = reader_open(r);
     if (err)

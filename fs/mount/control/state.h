@@ -74,6 +74,12 @@ struct scrape { /* metrics.c: the series of the mount, on their way to another t
     struct buf text;
 };
 
+struct requests { /* request.c */
+    struct call *calls;        /* the open files; owned */
+    struct usage *users;       /* their bytes */
+    _Atomic int64_t worked_ns; /* when any of them has last got on */
+};
+
 struct control {
     struct usage *unpackers;     /* txn/txn_tar.c: archives that each user writes */
     struct usage *users;         /* control.c: bytes of open files and listings of each user */
@@ -95,12 +101,14 @@ struct control {
     struct claims claims;
     struct copies snapshots;     /* snapshot.c */
     struct tars tars;
+    struct requests requests;
     struct scrape scrape;
     struct txns txns;
 };
 
 /* For control_end. */
 void control__forget_refusals(struct control *c); /* why.c */
+void control__end_requests(struct control *c);    /* request.c */
 void leases__forget_tree(struct control *c);      /* leases_tree.c */
 
 #endif

@@ -10,7 +10,7 @@ int today_allows_caller(fuse_req_t req, uint64_t ino, unsigned want)
 
     if (!fs->opt->default_permissions)
         return 0;
-    err = perm_of(req, &who);
+    err = perm_of_caller(req, &who);
     if (err)
         return err;
     today = today_of(&who);

@@ -1,12 +1,15 @@
-/* Permission checks that the kernel does not make for us: for names in event streams, and for files
- * that a transaction requires. */
+/* The caller of a request, for permission checks that the kernel does not make for us. The
+ * functions return 0 or QE_NOMEM. FUSE loop. */
 #ifndef QFS_FS_PERM_H
 #define QFS_FS_PERM_H
 
 #include "fs/mount/fs.h"
 #include "fs/service/perm.h"
 
-/* The caller of a request. 0 or QE_NOMEM. FUSE loop. */
+/* Its ids and groups. That is enough where the kernel checks too. */
 int perm_of(fuse_req_t req, struct perm *out);
+/* With its capabilities and its user namespace. A process outside the daemon's pid namespace shows
+ * only its uid and gid, and the uid 0 is then taken for root. */
+int perm_of_caller(fuse_req_t req, struct perm *out);
 
 #endif

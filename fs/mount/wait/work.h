@@ -19,6 +19,9 @@ typedef int (*work_run_cb)(struct fs *fs, struct store_reader *reader, void *dat
 void work_start(struct fs *fs, work_run_cb run, fuse_req_t req, pending_settle_cb settle, void *data);
 /* The same for a job that may take seconds: it waits until few such jobs are at work. */
 void work_start_long(struct fs *fs, work_run_cb run, fuse_req_t req, pending_settle_cb settle, void *data);
+/* The same for a request of a command, which may wait for the cluster. These have threads of their own. A lane, such as
+ * a user, gets only some of them, and fewer for heavy requests. */
+void work_start_request(struct fs *fs, work_run_cb run, uint64_t lane, bool is_heavy, const struct pending_call *call);
 /* The member is about to stop: end soon, with QE_SHUTDOWN. Any thread. */
 bool work_stopping(struct fs *fs);
 /* From now on jobs are told so. What they have not begun goes on. */

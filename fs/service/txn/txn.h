@@ -158,6 +158,7 @@ int txn_attr_unread(struct txn *t, uint64_t ino, struct store_attr *out); /* doe
 /* Appends the content of a file, or the target of a symlink. Records. */
 int txn_content(struct txn *t, uint64_t ino, struct buf *out);
 int txn_read_list(struct txn *t, uint64_t dir);  /* only records that the directory was listed */
+bool txn_has_listed(struct txn *t, uint64_t dir);
 int txn_read_inode(struct txn *t, uint64_t ino); /* only records that the inode was read */
 struct txn_node *txn_node_find(struct txn *t, uint64_t ino); /* NULL: neither made nor changed */
 /* Finds or makes the node of an inode that is about to change. QE_STALE with a node in *out: the

@@ -43,5 +43,8 @@ bool txn_is_conflict(int err, uint64_t number);
 void txn_tell_conflict(struct txn *t, struct txn_part *scratch, int err, uint64_t number);
 /* Appends the path of an inode, or of `name` in it, to t->reason. */
 void txn_tell_path(struct txn *t, uint64_t ino, const char *name);
+/* Whether all that was read is the same at a later revision. QE_CANCELED: no, and t->reason has the
+ * first path that differs. */
+int txn_check_reads(struct txn *t, int64_t at, struct cancel cancel);
 
 #endif
