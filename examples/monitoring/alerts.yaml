@@ -1,4 +1,4 @@
-# Rules of Prometheus for a cluster of quorumfs, of what metrics-textfile.sh or metrics-http.py gives. Put the file beside prometheus.yml, and name it there
+# Rules of Prometheus for a cluster of quorumfs, of what the setting metrics or metrics-textfile.sh gives. Put the file beside prometheus.yml, and name it there
 # under rule_files.
 groups:
   - name: quorumfs

@@ -17,7 +17,7 @@ teardown() {
     leave_cluster_test
 }
 
-publish() { "$BATS_TEST_DIRNAME/../../examples/publish.sh" "$S/src" "$1" "$T" >/dev/null; }
+publish() { "$QUORUMFS" publish "$S/src" "$1/$T" >/dev/null; }
 
 # start COMMAND...: it reads what is written to descriptor 7, and answers on descriptor 8.
 start() {

@@ -16,7 +16,7 @@ teardown() {
 @test "systemd accepts the units" {
     mkdir -p "$S/units"
     local unit
-    for unit in quorumfs quorumfs-serve quorumfs-follow quorumfs-join quorumfs-metrics quorumfs-wait quorumfs-{,re}protect config-reload; do
+    for unit in quorumfs quorumfs-serve quorumfs-follow quorumfs-join quorumfs-wait quorumfs-{,re}protect config-reload; do
         cp "$QFS_EXAMPLES/systemd/$unit@.service" "$S/units/$unit@q.service"
     done
     cp "$QFS_EXAMPLES/systemd/config-reload@.path" "$S/units/config-reload@q.path"

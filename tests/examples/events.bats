@@ -18,16 +18,16 @@ end() {
     wait_until 5 test ! -e "/proc/$BACKGROUND/stat"
 }
 
-@test "publish.sh: a directory becomes a copy, in one revision, and only what differs is written" {
+@test "publish: a directory becomes a copy, in one revision, and only what differs is written" {
     mkdir -p "$S/src/sub" app
     echo 1 >"$S/src/same"
     echo 1 >"$S/src/changed"
-    "$QFS_EXAMPLES/publish.sh" "$S/src" "$MNT" "$t/app"
+    "$QUORUMFS" publish "$S/src" app
     diff -r "$S/src" app
     echo 2 >"$S/src/changed"
     rm -r "$S/src/sub"
     local r=$(rev)
-    "$QFS_EXAMPLES/publish.sh" "$S/src" "$MNT" "$t/app"
+    "$QUORUMFS" publish "$S/src" app
     same revisions "$(($(rev) - r))" 1
     diff -r "$S/src" app
     same "version of what is the same" "$(fact app/same version)" 1

@@ -20,12 +20,12 @@ teardown() {
     echo bad >conf/a; rm conf/b; echo y >conf/c; rmdir conf/sub; setfattr -n user.note -v lost conf/a
     cp -a conf "$S/bad"
     before=$(rev)
-    "$QFS_EXAMPLES/rollback.sh" conf "$r" >"$S/out"
+    "$QUORUMFS" rollback conf "$r" >"$S/out"
     diff -r conf "$S/good"
     same "attribute" "$(getfattr --only-values -n user.note conf/a)" kept
     same "revisions" $(($(rev) - before)) 1
-    grep -q "revision $r" "$S/out"
-    eval "$(sed 's/.*to undo this: //' "$S/out")"
+    grep -q "^revision $((before + 1)):" "$S/out"
+    eval "\"\$QUORUMFS\" $(sed -n 's/.*undo.*: quorumfs //p' "$S/out")"
     diff -r conf "$S/bad"
     same "revisions" $(($(rev) - before)) 2
 }
@@ -42,19 +42,18 @@ teardown() {
     mkdir was-file link
     touch was-dir was-file/f same
     setfattr -n user.note -v new same
-    "$QFS_EXAMPLES/rollback.sh" . "$r"
+    "$QUORUMFS" rollback . "$r"
     same differences "$(rsync -aXcni --no-times --delete "$MNT/.quorum/at/$r/${T##*/}/c d/" .)" ''
 }
 
-@test "rollback says what changed, and refuses what cannot be" {
+@test "log says what changed, and rollback refuses what cannot be" {
     mkdir conf; echo 1 >conf/a; echo 2 >conf/a
-    "$QFS_EXAMPLES/rollback.sh" conf >"$S/out"
+    "$QUORUMFS" log conf >"$S/out"
     grep -q "put.*conf/a" "$S/out"
-    fails_with 'did not exist' "$QFS_EXAMPLES/rollback.sh" none 1
-    fails_with 'not on a quorumfs' "$QFS_EXAMPLES/rollback.sh" "$S" 1
-    fails_with 'at 1' "$QFS_EXAMPLES/rollback.sh" conf 1
-    fails_with 'out of range' "$QFS_EXAMPLES/rollback.sh" conf 99999999
-    fails_with 'usage' "$QFS_EXAMPLES/rollback.sh"
+    fails_with 'did not exist' "$QUORUMFS" rollback none 1
+    fails_with 'not on a quorumfs' "$QUORUMFS" rollback "$S" 1
+    fails_with 'at 1' "$QUORUMFS" rollback conf 1
+    fails_with 'out of range' "$QUORUMFS" rollback conf 99999999
     same content "$(cat conf/a)" 2
 }
 

@@ -22,16 +22,15 @@ background() { # background COMMAND...: GROUP is its process group
 }
 gone() { [ ! -e "$1" ]; }
 
-# ---- service-register.sh --------------------------------------------------------------------------------------------------------
+# ---- announce -------------------------------------------------------------------------------------------------------------------
 
 runs=(sh -c 'echo >"$0"; exec sleep 1000') # a service that says in the file that follows that it runs
-register() { TTL=600 "$QFS_EXAMPLES/service-register.sh" "$@"; }
 
-@test "service-register.sh: announced while the service runs; gone at once when it ends" {
+@test "announce: announced while the service runs; gone at once when it ends" {
     mkdir services
     local ttl
     for ttl in $(rounds_of 600 "5 600"); do # renewed; and then nobody waits for its end
-        background env TTL=$ttl "$QFS_EXAMPLES/service-register.sh" "$MNT" "$t/services/1" 10.0.0.7:80 "${runs[@]}" "$S/runs$ttl"
+        background "$QUORUMFS" announce --ttl $ttl services/1 10.0.0.7:80 -- "${runs[@]}" "$S/runs$ttl"
         wait_until 10 test -e "$S/runs$ttl" # announced before that
         holds services/1 '10.0.0.7:80\n'
         [ $ttl != 5 ] || sleep 10
@@ -43,32 +42,32 @@ register() { TTL=600 "$QFS_EXAMPLES/service-register.sh" "$@"; }
     same leases "$(ls "$MNT/.quorum/leases")" ''
 }
 
-@test "service-register.sh: the command's exit status, and no announcement where it cannot be" {
+@test "announce: the command's exit status, and no announcement where it cannot be" {
     local rc=0
     mkdir services
-    register "$MNT" "$t/services/1" v sh -c 'exit 7' || rc=$?
+    "$QUORUMFS" announce --ttl 600 services/1 v -- sh -c 'exit 7' || rc=$?
     same status "$rc" 7
     absent services/1
     touch none
-    fails_with 'cannot be announced' register "$MNT" "$t/none/1" v true
+    fails_with 'cannot be announced' "$QUORUMFS" announce --ttl 600 none/1 v -- true
     same leases "$(ls "$MNT/.quorum/leases")" ''
 }
 
 # bats test_tags=slow
-@test "service-register.sh: killed, with its service: gone after the TTL" {
-    background env TTL=5 "$QFS_EXAMPLES/service-register.sh" "$MNT" "$t/services/1" v "${runs[@]}" "$S/runs"
+@test "announce: killed, with its service: gone after the TTL" {
+    background "$QUORUMFS" announce --ttl 5 services/1 v -- "${runs[@]}" "$S/runs"
     wait_until 10 test -e "$S/runs" # announced before that
     holds services/1 'v\n'
-    kill -9 "$GROUP" # the script alone: the service still runs
+    kill -9 "$GROUP" # the command alone: the service still runs
     sleep 10
     [ -e services/1 ] || fail "the service runs, and is not announced any more"
     kill -9 -- "-$GROUP"
     wait_until 5 gone services/1
 }
 
-@test "service-register.sh: announced anew when its lease was lost" {
+@test "announce: announced anew when its lease was lost" {
     mkdir services
-    background env TTL=600 "$QFS_EXAMPLES/service-register.sh" "$MNT" "$t/services/1" v "${runs[@]}" "$S/runs"
+    background "$QUORUMFS" announce --ttl 600 services/1 v -- "${runs[@]}" "$S/runs"
     wait_until 10 test -e "$S/runs"
     rmdir "$MNT/.quorum/leases/"service-*
     wait_until 10 test -e services/1

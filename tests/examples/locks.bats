@@ -13,8 +13,9 @@ teardown() {
 }
 
 started=()
-start() { # start NAME EXAMPLE ARGUMENT...: in the background; its exit status will be in $S/NAME.exit
+start() { # start NAME EXAMPLE|quorumfs ARGUMENT...: in the background; its exit status will be in $S/NAME.exit
     local name=$1 program=$QFS_EXAMPLES/$2
+    [ "$2" != quorumfs ] || program=$QUORUMFS
     shift 2
     { "$program" "$@" && echo 0 >"$S/$name.exit" || echo $? >"$S/$name.exit"; } >"$S/$name.out" 2>&1 3>&- </dev/null &
     started+=($!)
@@ -24,12 +25,12 @@ lines_are() { [ "$(wc -l <"$1")" = "$2" ]; }
 exited() { [ "$(cat "$S/$1.exit")" = "$2" ]; }
 waiting() { [ "$(fact "$1" waiters)" = "$2" ]; }
 
-@test "leader-election runs the command on the leader, and on the next one after it" {
-    start A leader-election.sh "$LOCK" a:80 bash -c "echo A \$TOKEN >> $S/led; $until_end" "$S/A.end"
+@test "lock --value runs the command on the leader, and on the next one after it" {
+    start A quorumfs lock "$LOCK" --value a:80 -- bash -c "echo A \$QUORUMFS_TOKEN >> $S/led; $until_end" "$S/A.end"
     wait_until 10 lines_are "$S/led" 1
     same leader "$(cat "$LOCK")" a:80
     same token "$(cut -d' ' -f2 "$S/led")" "$(fact "$LOCK" token)"
-    start B leader-election.sh "$LOCK" b:80 bash -c "echo B \$TOKEN >> $S/led; exit 7"
+    start B quorumfs lock "$LOCK" --value b:80 -- bash -c "echo B \$QUORUMFS_TOKEN >> $S/led; exit 7"
     wait_until 10 waiting "$LOCK" 1
     lines_are "$S/led" 1
     touch "$S/A.end"
@@ -38,8 +39,8 @@ waiting() { [ "$(fact "$1" waiters)" = "$2" ]; }
     same "who led" "$(cut -d' ' -f1 "$S/led" | paste -sd' ')" 'A B'
 }
 
-@test "leader-election ends the command when it is told to end" {
-    "$QFS_EXAMPLES/leader-election.sh" "$LOCK" a:80 bash -c 'echo $$ > "$0"; exec sleep 100' "$S/pid" 3>&- &
+@test "lock --value ends the command when it is told to end" {
+    "$QUORUMFS" lock "$LOCK" --value a:80 -- bash -c 'echo $$ > "$0"; exec sleep 100' "$S/pid" 3>&- &
     started+=($!)
     wait_until 10 test -s "$S/pid"
     kill "${started[0]}"
@@ -48,8 +49,8 @@ waiting() { [ "$(fact "$1" waiters)" = "$2" ]; }
     wait_until 10 flock -n "$LOCK" true
 }
 
-@test "leader-election: the command does not outlive its script" {
-    "$QFS_EXAMPLES/leader-election.sh" "$LOCK" a:80 bash -c 'echo $$ > "$0"; exec sleep 100' "$S/pid" 3>&- &
+@test "lock --value: the command does not outlive it" {
+    "$QUORUMFS" lock "$LOCK" --value a:80 -- bash -c 'echo $$ > "$0"; exec sleep 100' "$S/pid" 3>&- &
     started+=($!)
     wait_until 10 test -s "$S/pid"
     kill -9 "${started[0]}"
@@ -57,9 +58,9 @@ waiting() { [ "$(fact "$1" waiters)" = "$2" ]; }
     wait_until 10 flock -n "$LOCK" true
 }
 
-@test "leader-election ends the command when the lock is lost" {
+@test "lock --value ends the command when the lock is lost" {
     needs_failpoints
-    start A leader-election.sh "$LOCK" a:80 bash -c 'echo $$ > "$0"; exec sleep 100' "$S/pid"
+    start A quorumfs lock "$LOCK" --value a:80 -- bash -c 'echo $$ > "$0"; exec sleep 100' "$S/pid"
     wait_until 10 test -s "$S/pid"
     cd /
     daemon_kill
@@ -142,10 +143,10 @@ END
     rm -r "$MNT/cron"
 }
 
-@test "limit runs so many at once, and the others when a place is free" {
+@test "lock --limit runs so many at once, and the others when a place is free" {
     local i
     for i in 1 2 3 4; do
-        start "$i" limit.sh "$LOCK" 2 bash -c "echo $i >> $S/runs; $until_end" "$S/$i.end"
+        start "$i" quorumfs lock "$LOCK" --limit 2 -- bash -c "echo $i >> $S/runs; $until_end" "$S/$i.end"
         if [ "$i" -le 2 ]; then wait_until 10 lines_are "$S/runs" "$i"; fi
     done
     wait_until 10 waiting "$LOCK.queue" 1

@@ -47,25 +47,25 @@ background() {
     grep put "$S/audit" | grep -q 'uid 0'
 }
 
-@test "publish.sh and rollback.sh mean that directory, not the one without the newline" {
+@test "publish and rollback mean that directory, not the one without the newline" {
     local before
     mkdir "$S/src" a
     echo 1 >"$S/src/f"
-    "$QFS_EXAMPLES/publish.sh" "$S/src" "$MNT" "$t/$odd"
+    "$QUORUMFS" publish "$S/src" "$odd"
     holds "$odd/f" '1\n'
     absent a/f
     before=$(rev)
     echo 2 | tee a/f "$odd/f" >/dev/null
-    "$QFS_EXAMPLES/rollback.sh" "$odd" "$before"
+    "$QUORUMFS" rollback "$odd" "$before"
     holds "$odd/f" '1\n'
     holds a/f '2\n'
 }
 
-@test "work-queue.sh and service-register.sh work in such a directory" {
+@test "work-queue.sh and announce work in such a directory" {
     mkdir -p "$odd/todo"
     echo job >"$odd/todo/$odd"
     same "the job" "$(ONCE=1 "$QFS_EXAMPLES/work-queue.sh" "$odd" cat)" job
-    same "the service" "$("$QFS_EXAMPLES/service-register.sh" "$MNT" "$t/s$odd/i" up cat "s$odd/i")" up
+    same "the service" "$("$QUORUMFS" announce "s$odd/i" up -- cat "s$odd/i")" up
 }
 
 @test "backup.sh removes old backups only" {

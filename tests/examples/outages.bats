@@ -27,7 +27,7 @@ begin_watchers() {
     write_on 1 "$T/topic/a" a
     start sub subscribe.sh "$M1" "$T/topic" "$S/state" cat
     start watch on-change.sh "$M1/$T/conf" cat "$M1/$T/conf/f"
-    start service service-register.sh "$M1" "$T/web/a" 10.0.0.7:80 "${JOB[@]}" "$S/never"
+    start service quorumfs announce --ttl "$TTL" "$M1/$T/web/a" 10.0.0.7:80 -- "${JOB[@]}" "$S/never"
     start list upstreams.sh "$M1/$T" web "$S/list" cp "$S/list" "$S/loaded"
     start worker work-queue.sh "$M1/$T" "${JOB[@]}" "$S/finish"
     prints sub a
@@ -73,12 +73,12 @@ check_barriers() {
 
 # begin_jobs MOUNT of the rivals: a rival fails if it runs beside the first job, which holds a local lock.
 begin_jobs() {
-    start leader leader-election.sh "$M1/$LOCK-leader" a flock "$S/leader" "${JOB[@]}" "$S/resign"
-    start limit limit.sh "$M1/$LOCK-limit" 1 flock "$S/limit" "${JOB[@]}" "$S/resign"
+    start leader quorumfs lock "$M1/$LOCK-leader" --value a -- flock "$S/leader" "${JOB[@]}" "$S/resign"
+    start limit quorumfs lock "$M1/$LOCK-limit" --limit 1 -- flock "$S/limit" "${JOB[@]}" "$S/resign"
     start cron cron-once.sh "$M1" "$T" 1000000000 flock "$S/cron" "${JOB[@]}" "$S/resign"
     for name in leader limit cron; do prints $name begun; done
-    start leader2 leader-election.sh "$1/$LOCK-leader" b flock -n "$S/leader" echo ran
-    start limit2 limit.sh "$1/$LOCK-limit" 1 flock -n "$S/limit" echo ran
+    start leader2 quorumfs lock "$1/$LOCK-leader" --value b -- flock -n "$S/leader" echo ran
+    start limit2 quorumfs lock "$1/$LOCK-limit" --limit 1 -- flock -n "$S/limit" echo ran
     start cron2 cron-once.sh "$1" "$T" 1 flock -n "$S/cron" echo ran
     becomes waiters 1 fact "$1/$LOCK-leader" waiters
     becomes waiters 1 fact "$1/.quorum/locks/cron-$T" waiters

@@ -90,6 +90,7 @@ case $* in
     'get statefulset '*) jq .spec.replicas "$S/api/q" ;;
     'get pod '*) [[ $5 = *-admin-0 ]] || echo q ;;
     'auth can-i '*) echo yes ;;
+    'create -f -') jq -r .stringData.token >"$S/secret" ;;
     exec*job/*related.sh*) BACKUPS=$S/backups "$QFS_EXAMPLES/container$6" "$7" ;;
     exec*job/*) shift 5 && "${@/#\/backups/$S/backups}" ;;
     exec*-admin-0*) exec_in_pod 5 "$QFS_EXAMPLES/container$9" "${@:10}" ;;
@@ -111,6 +112,22 @@ END
     start 0
     wait_until 60 grep 'restore FILE' "$S/log0"
     absent "$S/0/data"
+}
+
+@test "line and readers make their Secrets, and old names of cluster.sh are refused with today's" {
+    start_alone
+    use_kubectl 0
+    cluster line shop conf --read conf --announce up
+    same "the value" "$("$QUORUMFS" get conf/k --token-file <(cat "$S/secret"))" v
+    cluster readers --read-only
+    "$QUORUMFS" join "$S/reader" "$S/secret" --feeds 0
+    cluster invite --members | grep ^qfm1
+    fails_with 'use --read PATH' cluster line shop conf --only conf
+    fails_with 'use --announce PATH' cluster line shop conf --read conf --write=up
+    fails_with 'use cluster.sh member add' cluster invite
+    fails_with 'use cluster.sh token create' cluster invite --name web --only conf
+    fails_with 'use cluster.sh member remove' cluster remove 2
+    cluster member remove 2
 }
 
 # bats test_tags=slow

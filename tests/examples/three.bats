@@ -20,7 +20,7 @@ teardown() {
 
 three() { within 120 "$QFS_EXAMPLES/three-members.sh" "$@" 3>&-; }
 is_there() { [ "$(cat "$1")" = "$2" ]; }
-sees() { "$QFS_EXAMPLES/monitor.sh" "$THREE_DIR/mnt$1" | grep -q "$2"; }
+has_state() { is_there "$THREE_DIR/mnt2/.quorum/members/$1/state" "$2"; }
 
 @test "three members start, one dies, the others go on, it comes back, all stop, and all is there again" {
     local said
@@ -28,15 +28,15 @@ sees() { "$QFS_EXAMPLES/monitor.sh" "$THREE_DIR/mnt$1" | grep -q "$2"; }
     [[ $said == *'Three members are running'* ]]
     echo one >"$THREE_DIR/mnt1/f"; sync "$THREE_DIR/mnt1/f"
     is_there "$THREE_DIR/mnt3/f" one
-    wait_until 20 "$QFS_EXAMPLES/monitor.sh" "$THREE_DIR/mnt2"
+    wait_until 20 "$QUORUMFS" status "$THREE_DIR/mnt2"
     three kill 1
     echo two >"$THREE_DIR/mnt2/g"; sync "$THREE_DIR/mnt2/g"
     is_there "$THREE_DIR/mnt3/g" two
-    wait_until 20 sees 2 '^1 .*unreachable'
+    wait_until 20 has_state 1 unreachable
     fails_with 'there is no member' "$QFS_EXAMPLES/three-members.sh" start 4
     three start 1
     is_there "$THREE_DIR/mnt1/g" two
-    wait_until 20 sees 2 '^1 .* ok'
+    wait_until 20 has_state 1 ok
     [[ $(three) == *'Three members are running'* ]]
     three stop
     three >/dev/null

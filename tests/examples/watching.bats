@@ -111,18 +111,3 @@ E
     ! "$QFS_EXAMPLES/metrics-textfile.sh" "$S/nothing" "$S/q.prom" 2>/dev/null || fail "wrote metrics of nothing"
     absent "$S/q.prom"
 }
-
-@test "metrics are served over HTTP, and 503 when the tree is away" {
-    start "$QFS_EXAMPLES/metrics-http.py" "$MNT" 127.0.0.1:0
-    wait_until 10 grep -q serving "$S/out"
-    local url
-    url=$(sed -n 's/^serving //p' "$S/out")
-    python3 -c 'import sys, urllib.request; sys.stdout.buffer.write(urllib.request.urlopen(sys.argv[1]).read())' "$url" >"$S/scrape"
-    grep -q '^quorumfs_' "$S/scrape"
-    same "values without their member" "$(grep -v '^#\|member="1"' "$S/scrape")" ''
-    fails_with 'HTTP Error 404' python3 -c 'import sys, urllib.request; urllib.request.urlopen(sys.argv[1])' "${url%metrics}other"
-    kill "$STARTED"
-    start "$QFS_EXAMPLES/metrics-http.py" "$S/nothing" 127.0.0.1:0
-    wait_until 10 grep -q serving "$S/out"
-    fails_with 'HTTP Error 503' python3 -c 'import sys, urllib.request; urllib.request.urlopen(sys.argv[1])' "$(sed -n 's/^serving //p' "$S/out")"
-}

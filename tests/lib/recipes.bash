@@ -3,10 +3,12 @@
 
 declare -gA GROUP=()
 
-# start NAME SCRIPT ARGUMENT...: its output goes to $S/NAME.out and .err, and its status to .exit.
+# start NAME SCRIPT|quorumfs ARGUMENT...: its output goes to $S/NAME.out and .err, and its status to .exit.
 start() {
+    local program=$QFS_EXAMPLES/$2
+    [ "$2" != quorumfs ] || program=$QUORUMFS
     rm -f "$S/$1.exit"
-    setsid bash -c '"$@"; echo $? >"$0"' "$S/$1.exit" "$QFS_EXAMPLES/$2" "${@:3}" \
+    setsid bash -c '"$@"; echo $? >"$0"' "$S/$1.exit" "$program" "${@:3}" \
         >>"$S/$1.out" 2>>"$S/$1.err" 3>&- </dev/null &
     GROUP[$1]=$!
     disown

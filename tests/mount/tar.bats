@@ -293,13 +293,13 @@ with tarfile.open(fileobj=sys.stdout.buffer, mode="w|", format=tarfile.PAX_FORMA
     chmod 777 "$T"; chmod 755 "$S"
     mkdir -m 777 "$S/src"
     $as bash -c "cd '$S/src' && echo 1 >object && chmod 444 object && echo 2 >f && mkdir sub && chgrp 77 sub && chmod 2775 sub && echo 3 >sub/f && chmod 4755 sub/f"
-    $as "$BATS_TEST_DIRNAME/../../examples/publish.sh" "$S/src" "$MNT" "$t/p"
+    $as "$QUORUMFS" publish "$S/src" p
     same modes "$(cd p && stat -c '%n %a %u %g' object sub sub/f | paste -sd,)" 'object 444 1234 1234,sub 2775 1234 1234,sub/f 4755 1234 1234'
     before=$(rev)
-    $as "$BATS_TEST_DIRNAME/../../examples/publish.sh" "$S/src" "$MNT" "$t/p"
+    $as "$QUORUMFS" publish "$S/src" p
     same "events" "$(events_of "$Q/since/$before/$t/.events")" ''
     $as bash -c "cd '$S/src' && rm -f object && echo new >object && chmod 444 object"
-    $as "$BATS_TEST_DIRNAME/../../examples/publish.sh" "$S/src" "$MNT" "$t/p"
+    $as "$QUORUMFS" publish "$S/src" p
     holds p/object 'new\n'
     mkdir -m 755 rootdir # another's directory gets no attributes
     mkdir -p "$S/x/$t/rootdir"; setfattr -n user.evil -v yes "$S/x/$t/rootdir"
