@@ -20,7 +20,7 @@
  *   raft.old/       only while DIR is being made of another one: a copy of that one's log
  *   init            only while DIR is being made: what is here may be thrown away
  *   join            from the first try to join a cluster until one has succeeded (join_mark.h)
- *   restoring       while init --from runs, and after it was interrupted
+ *   restoring       while a restore runs, and after it was interrupted
  *   control         the socket of quorumfs serve (fs's)
  *   quorumfs.conf   member settings, log: the log (both fs's)
  *

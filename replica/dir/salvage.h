@@ -1,5 +1,5 @@
 /* salvage: what the log of a data directory has and its database lacks, for the new cluster that
- * is made of it (init --from DIR). */
+ * is made of it (quorumfs restore). */
 #ifndef QFS_REPLICA_SALVAGE_H
 #define QFS_REPLICA_SALVAGE_H
 

@@ -78,7 +78,7 @@ restore() {
     same "readers" "$(names)" "$R"
 
     fails_with "works only for a reader" q join "$QFS_ROOT/d$A" "$new" --replace
-    fails_with 'needs --join with a join token for readers' q join "$QFS_ROOT/d$R" "$(q member add --mount "$M")" --replace
+    fails_with 'needs a join token for readers' q join "$QFS_ROOT/d$R" "$(q member add --mount "$M")" --replace
     fails_with 'has a cluster already' q join "$QFS_ROOT/d$R" "$new"
 }
 

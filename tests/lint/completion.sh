@@ -20,8 +20,8 @@ END
 
 # What each line becomes when all that may stand there is put in (ESC *).
 lines=('' he 'help mo' 'mount da' 'mount --reads ' 'mount --reads=lo' 'mount -o ro,reads=local,insecure=' 'mount --tls-ca c'
-    'init data --quota ' 'init --' 'mount -o ' 'log --' 'publish -n c' 'check c' 'log --json c' 'lock db -- ls c' 'init data --join-file c'
-    'invite --re' 'stop --' 'publish --undo c' 'init data --closed ' 'member r' 'member add --u'
+    'init data --quota ' 'init --' 'mount -o ' 'log --' 'publish -n c' 'check c' 'log --json c' 'lock db -- ls c' 'join data --join-file c'
+    'member add --re' 'stop --' 'publish --undo c' 'init data --closed ' 'member r' 'member add --u'
     'token r' 'config set log-level d' 'member add -o c'
     'config set ')
 { printf 'quorumfs %s\e*\n' "${lines[@]}"; echo exit; } |
@@ -29,10 +29,10 @@ lines=('' he 'help mo' 'mount da' 'mount --reads ' 'mount --reads=lo' 'mount -o 
 mapfile -t became < <(sed 's/ *$//' "$tmp/lines")
 [ ${#became[@]} = ${#lines[@]} ] || { cat "$tmp/log"; echo "${#became[@]} lines of ${#lines[@]} were completed"; exit 1; }
 
-wanted=('announce backup check compact config control diff follow get help init invite join lease lock log ls member migrate mount move-leader protect publish put remove restore rm rollback rollout serve status stop token version wait watch' help 'help mount move-leader' 'mount data' 'mount --reads cached leased linearizable local' 'mount --reads=local'
+wanted=('announce backup check compact config control diff follow get help init invite join lease lock log ls member migrate mount move-leader protect publish put restore rm rollback rollout serve status stop token version wait watch' help 'help mount move-leader' 'mount data' 'mount --reads cached leased linearizable local' 'mount --reads=local'
     'mount -o ro,reads=local,insecure=no yes' 'mount --tls-ca cert' 'init data --quota 2G'
     [11]='log --follow --json --last --mount --no-pager --patch --revisions --saves --since --token-file --via' 'publish -n cert' 'check cert' 'log --json cert' 'lock db -- ls cert'
-    'init data --join-file cert' 'invite --read-only --reader --reads' 'stop --end-holders --keep-mount --mount' 'publish --undo cert'
+    'join data --join-file cert' 'member add --read-only --reader --reads' 'stop --end-holders --keep-mount --mount' 'publish --undo cert'
     'init data --closed no yes' 'member remove rotate-key' 'member add --uses'
     'token revoke rotate' 'config set log-level debug' 'member add -o cert'
     'config set closed election-timeout etcd-keys heartbeat level log-level max-value quota retain session-ttl')
@@ -48,6 +48,6 @@ offers() {
 }
 settings=$("$quorumfs" init "$tmp/new" --none x 2>&1 | sed 's/.*allowed are //; s/ and for a new cluster//; s/,//g') || true
 options=$(grep -rhoE '\{"[^"]+", GENERIC_[A-Z_]+' "$root/fs" | sed -nE '/IGNORE/d; s/\{"(.*)",.*/\1/p')
-offers "${became[9]}" --id --cluster --join --listen --from --token $(printf -- '--%s ' $settings)
+offers "${became[9]}" --id --cluster --listen --token $(printf -- '--%s ' $settings)
 offers "${became[10]}" $options $(printf '%s= ' $settings)
 exit $bad

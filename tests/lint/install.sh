@@ -20,9 +20,6 @@ check() {
     while IFS=: read -r page f; do
         [ -e "${page%/*}/$f" ] || { echo "the installed $page links to $f, which is missing"; exit 1; }
     done < <(grep -oP '\]\(\K[^):#]+(?=[)#])' "$at"/share/doc/quorumfs/{README.md,fs/manual/*.md})
-    for f in 5/quorumfs-control-locks.5 7/quorumfs-failures.7 8/quorumfs-{data,follow,token,tree}-commands.8; do
-        [ -f "$at/share/man/$(sed -n 's/^\.so //p' "$at/share/man/man$f")" ] || { echo "the released page man$f leads nowhere"; exit 1; }
-    done
     helper=$at/sbin/mount.fuse.quorumfs
     [ "$(readlink "$helper")" = ../bin/quorumfs ] || { echo "mount.fuse.quorumfs leads to $(readlink "$helper")"; exit 1; }
     [[ $("$helper" --version) == 'quorumfs '[0-9]* ]] || { echo "the installed program does not run"; exit 1; }

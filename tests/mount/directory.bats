@@ -99,7 +99,7 @@ begin_closed() {
 }
 
 @test "nor after a join whose line was damaged" {
-    fails_with 'for --join' quorumfs join "$DIR" qfs1abc
+    fails_with 'bad JOIN-TOKEN' quorumfs join "$DIR" qfs1abc
     fails_with 'did not finish: repeat' quorumfs mount "$DIR" "$MNT"
 }
 

@@ -54,7 +54,7 @@ restore() {
     restore --bump-revision 0
     same revision "$(rev)" "$backup"
     fails_with '"1e9" for --bump-revision' quorumfs restore "$DIR" "$S/x" --bump-revision 1e9
-    fails_with 'exclude each other' quorumfs join "$S/x" 127.0.0.1:1 --bump-revision 5
+    fails_with 'unknown setting "bump-revision"' quorumfs join "$S/x" 127.0.0.1:1 --bump-revision 5
 }
 
 @test "a backup that is missing is named, also with a list of members" {

@@ -26,7 +26,7 @@ SHARED = IMAGE / "srv/shared"
 HOSTS = ("host1", "host2", "host3")
 TREATED = HOSTS if IS_WHOLE else HOSTS[:1]
 JOBS = "/usr/local/bin/patch_day_jobs.sh"
-ELECTION_S = 3  # as quorumfs-failures(7) promises
+ELECTION_S = 3  # as quorumfs-troubleshooting(7) promises
 
 
 def configure(machine: Machine) -> None:

@@ -94,7 +94,7 @@ subprocess.run(["nano", "--ignorercfiles", "--locking", sys.argv[1]],
     on_terminal "'$QUORUMFS' log --revisions $D" | grep -F "$T/conf/a~"
     on_terminal "'$QUORUMFS' log --json $D" | grep -F "$T/conf/a~"
     same 'a pipe' "$(quorumfs log "$D")" "$(quorumfs log --revisions "$D")"
-    same 'the abbreviation of --since' "$(quorumfs log "$D" --s "$began")" "$(quorumfs log "$D" --since "$began")"
+    same 'the abbreviation of --since' "$(quorumfs log "$D" --si "$began")" "$(quorumfs log "$D" --since "$began")"
     ends_with 2 'exclude each other' saves --revisions
 }
 

@@ -27,7 +27,8 @@ once() { quorumfs follow --once --state state "$tree" "$@"; }
     same modes "$(stat -Lc %a etc etc/keys live/keys | xargs)" '751 755 755'
     ends_with 2 'bad value "644" for --dir-mode' once live --dir-mode 644
     ends_with 2 '--preserve needs --plain' once live --preserve
-    once etc --p --d 0 # older abbreviations keep their meaning
+    ends_with 2 'write the whole name, --plain or --preserve' once etc --p
+    once etc --pl --de 0
 }
 
 @test "rollout and --wait show a closed directory, and still succeed" {

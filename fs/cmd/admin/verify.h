@@ -1,4 +1,4 @@
-/* Verifies a backup by restoring it into a scratch directory. That checks all that `init --from`
+/* Verifies a backup by restoring it into a scratch directory. That checks all that `restore`
  * checks, and leaves the file as it is. */
 #ifndef QFS_FS_CMD_ADMIN_VERIFY_H
 #define QFS_FS_CMD_ADMIN_VERIFY_H

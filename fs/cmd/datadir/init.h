@@ -12,7 +12,7 @@ int init_check_safety(const struct fs_options *o, struct buf *why);
 /* The whole command. Returns the exit status. */
 int init_run(struct client *c);
 
-/* `join` and `restore` are `init --join` and `init --from`. Their two words go in either order. 0 or an exit status. */
+/* The two words of `join` and of `restore` go in either order. 0 or an exit status. */
 int init_arrange_join(struct client *c);
 int init_arrange_restore(struct client *c);
 

@@ -1,4 +1,4 @@
-/* `quorumfs init DIR --join LINE --replace`, where DIR has a cluster already. */
+/* `quorumfs join DIR JOIN-TOKEN --replace`, where DIR has a cluster already. */
 #ifndef QFS_FS_REPLACE_H
 #define QFS_FS_REPLACE_H
 

@@ -5,7 +5,7 @@
 
 #include "fs/common/settings/opts.h"
 
-/* For --join - and --join-file: reads the invitation into o->join. Returns 0, or an exit status
+/* For `join DIR -` and --join-file: reads the invitation into o->join. Returns 0, or an exit status
  * with a sentence that shows nothing of what was read. */
 int secret_read_invitation(struct fs_options *o, struct buf *why);
 

@@ -31,13 +31,13 @@ struct fs_options {
     bool fake;         /* mount -f: check the command line, mount nothing */
     char *cluster_list; /* init --cluster: "1=HOST:PORT,2=…"; "" */
     char *token;       /* init --token; "" */
-    char *join;        /* init --join: HOST:PORT of a running member, or an invitation; "" */
-    char *join_file;   /* init --join-file; NULL */
+    char *join;        /* join: HOST:PORT of a running member, or an invitation; "" */
+    char *join_file;   /* join --join-file; NULL */
     char *carried;     /* init: the settings that the line brings along, as text; NULL: those in DIR count */
     char *key;         /* init --key: the file with the secret of a list of members; "" */
     char *closed;      /* init --closed: yes or no; "": as the address wants it */
     bool replace;      /* init --replace */
-    char *from;        /* init --from: a snapshot; "" */
+    char *from;        /* restore: a snapshot; "" */
     char *owner;       /* init --owner: UID:GID; or NULL */
     char *bump;        /* init --bump-revision: a number; "" */
 

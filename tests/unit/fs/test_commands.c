@@ -169,7 +169,7 @@ static void test_a_wrong_guess_gets_the_right_command(void **state)
         {"backup restore --mount m", "quorumfs restore BACKUP DIR"},
         {"backup --verify b.db", "quorumfs check FILE"},
         {"serve status", "quorumfs status"},
-        {"invite list --mount m", "quorumfs token list"},
+        {"invitations --mount m", "quorumfs token list"},
         {"token list -o json", "--json prints JSON"},
         {"member add -o json", "write ./json"},
         {"get a --version 3", "did you mean \"--at\"?"},

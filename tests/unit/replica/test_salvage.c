@@ -1,4 +1,4 @@
-/* A new cluster from the data directory of a member (init --from DIR): what only its log has is in it, and the directory stays as it is. */
+/* A new cluster from the data directory of a member (quorumfs restore): what only its log has is in it, and the directory stays as it is. */
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
