@@ -1,6 +1,6 @@
-/* libarchive is loaded by a mount, and by the commands that make or read an archive. It brings ten
- * more libraries, among them libxml2, ICU and libstdc++. If the program were linked with it, each
- * command would wait for the loader to link them all. */
+/* libarchive is loaded by a mount, which makes and reads archives. It brings ten more libraries,
+ * among them libxml2, ICU and libstdc++. If the program were linked with it, each command would
+ * wait for the loader to link them all. */
 #ifndef QFS_FS_LIBARCHIVE_H
 #define QFS_FS_LIBARCHIVE_H
 
@@ -32,25 +32,21 @@
     X(archive_entry_set_symlink) \
     X(archive_entry_set_uid) \
     X(archive_entry_size) \
-    X(archive_entry_stat) \
     X(archive_entry_symlink) \
     X(archive_entry_uid) \
     X(archive_entry_uname) \
     X(archive_entry_xattr_add_entry) \
-    X(archive_entry_xattr_count) \
     X(archive_entry_xattr_next) \
     X(archive_entry_xattr_reset) \
     X(archive_errno) \
     X(archive_error_string) \
     X(archive_filter_bytes) \
-    X(archive_read_data) \
     X(archive_read_data_block) \
     X(archive_read_free) \
     X(archive_read_header_position) \
     X(archive_read_new) \
     X(archive_read_next_header) \
     X(archive_read_open) \
-    X(archive_read_open_fd) \
     X(archive_read_support_format_tar) \
     X(archive_set_error) \
     X(archive_write_close) \

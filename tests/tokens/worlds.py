@@ -22,6 +22,7 @@ STEPS, MOUNTS = int(sys.argv[1]), [Path(word) for word in sys.argv[2:]]
 SEED = int(os.environ.get("QFS_SEED", "1"))
 PART, MARKER = ["in", "way/deep/in", "way/file"], "hidden"
 ASKED = ["", "way", "way/deep", "in2", "yard", "way/file.x", "in/a", ".quorum-parts/ci"]
+LISTS, LEASES = 7, 8  # of request.proto
 Listing = dict[bytes, tuple[int, bytes]]
 
 
@@ -123,10 +124,16 @@ class World:
                 error, reply = ask(wire.list_text(path, revision))
                 entries = [] if error else map(wire.unpack, wire.texts(wire.unpack(reply), 1))
                 self.record += [error, [[f for f in e if f[0] != 10] for e in entries]]
+            [(_, body)] = wire.unpack(wire.list_text(path, self.seen).split(b"\n", 1)[1])
+            error, reply = ask(wire.call_text(LISTS, [(1, body)]))
+            single = ask(wire.list_text(path, self.seen))
+            assert error == single[0]
+            assert error or wire.texts(wire.unpack(reply), 7) == [single[1]]
             error, reply = ask(wire.call_text(wire.LOG, [(1, path), (2, self.seen), (3, head)]))
             lines = reply if error else wire.texts(wire.unpack(reply), 2)[0]
             assert error or not (b"yard" in lines or b"far0" in lines), lines
             self.record += [error, [line.split(b"\t")[2:5] for line in lines.splitlines()]]
+        assert ask(b"call 1\n" + wire.pack([(LEASES, 1)]))[0]
         assert b"tick" not in ask(b"read parts\n")[1] + ask(b"read followers\n")[1]
         self.seen = head
 

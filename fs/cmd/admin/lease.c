@@ -1,4 +1,4 @@
-/* `quorumfs lease list` and `lease revoke`, by .quorum/leases. */
+/* `quorumfs lease list` and `lease revoke`. */
 #include <errno.h>
 #include <json-c/json.h>
 #include <stdio.h>
@@ -14,41 +14,35 @@ struct listed_lease {
     const char *name, *ttl_s, *remaining_s;
 };
 
-static bool is_gone(int error)
+/* Takes the next lease off the lines. False: there is none. */
+static bool take_lease(char **lines, struct listed_lease *out)
 {
-    return error == ENOENT || error == ESTALE;
+    out->name = strsep(lines, "\n");
+    out->ttl_s = strsep(lines, "\n");
+    out->remaining_s = strsep(lines, "\n");
+    return out->remaining_s != NULL;
 }
 
-/* 0 or an errno. */
-static int read_lease(struct client *c, const char *name, struct listed_lease *out)
-{
-    out->name = name;
-    out->ttl_s = endpoint_read(c, client_format(c, "leases/%s/ttl", name));
-    out->remaining_s =
-        out->ttl_s ? endpoint_read(c, client_format(c, "leases/%s/remaining", name)) : NULL;
-    return out->remaining_s ? 0 : errno;
-}
-
-static void print_text(struct client *c, const struct listed_lease *leases)
+static void print_text(struct client *c, char *lines)
 {
     struct table table = {.c = c, .columns = {{"LEASE", 0}, {"TTL", 0}, {"EXPIRES IN", 0}}};
 
-    for (const struct listed_lease *l = leases; l->name; l++)
-        table_add(&table, (struct table_row){.cells = {l->name, client_format(c, "%ss", l->ttl_s),
-                                                       client_format(c, "%ss", l->remaining_s)}});
+    for (struct listed_lease l; take_lease(&lines, &l);)
+        table_add(&table, (struct table_row){.cells = {l.name, client_format(c, "%ss", l.ttl_s),
+                                                       client_format(c, "%ss", l.remaining_s)}});
     table_print(&table);
 }
 
-static void print_json(const struct listed_lease *leases)
+static void print_json(char *lines)
 {
     struct json_object *all = show_json_object(), *list = show_json_array();
 
-    for (const struct listed_lease *l = leases; l->name; l++) {
+    for (struct listed_lease l; take_lease(&lines, &l);) {
         struct json_object *one = show_json_object();
 
-        show_json_text(one, "name", l->name);
-        show_json_set(one, "ttl", json_object_new_double_s(strtod(l->ttl_s, NULL), l->ttl_s));
-        show_json_number(one, "remaining", strtoll(l->remaining_s, NULL, 10));
+        show_json_text(one, "name", l.name);
+        show_json_set(one, "ttl", json_object_new_double_s(strtod(l.ttl_s, NULL), l.ttl_s));
+        show_json_number(one, "remaining", strtoll(l.remaining_s, NULL, 10));
         show_json_append(list, one);
     }
     show_json_set(all, "leases", list);
@@ -58,29 +52,17 @@ static void print_json(const struct listed_lease *leases)
 int client_lease_list(struct client *c)
 {
     const int status = endpoint_open_member(c);
-    const char *const *names = status ? NULL : endpoint_list(c, "leases");
-    struct listed_lease *leases;
-    size_t n = 0;
+    char *lines = status ? NULL : endpoint_read_leases(c);
 
-    if (!names)
-        return status ? status
-                      : client_fail(c, "cannot list the leases: %s", client_strerror(errno));
-    while (names[n])
-        n++;
-    leases = client_keep(c, calloc(n + 1, sizeof *leases));
-    for (n = 0; *names; names++) {
-        const int error = read_lease(c, *names, &leases[n]);
-
-        if (error && !is_gone(error))
-            return client_fail(c, "cannot read the lease \"%s\": %s", *names,
-                               client_strerror(error));
-        n += !error;
-    }
-    leases[n].name = NULL;
+    if (status)
+        return status;
+    if (!lines)
+        return client_fail(c, "cannot list the leases: %s",
+                           c->reason ? c->reason : client_strerror(errno));
     if (c->option[CLIENT_JSON])
-        print_json(leases);
+        print_json(lines);
     else
-        print_text(c, leases);
+        print_text(c, lines);
     return 0;
 }
 
@@ -95,7 +77,7 @@ int client_lease_revoke(struct client *c)
     error = store_lease_name_ok(name, strlen(name))
                 ? endpoint_remove(c, client_format(c, "leases/%s", name))
                 : ENOENT;
-    if (is_gone(error))
+    if (error == ENOENT || error == ESTALE)
         return client_fail(c, "there is no lease \"%s\": quorumfs lease list shows all", name);
     if (error == ETIMEDOUT)
         return client_fail(c,

@@ -50,6 +50,7 @@ static int add_differences(struct subscription *s, struct side *before, struct s
     const int status = compare(&k, subscription_path(s), true);
     const struct change *list = k.changes.list;
 
+    changes_prefetch(before, &k.changes);
     for (size_t i = k.changes.n; !status && i-- > 0;)
         if (list[i].kind == CHANGE_REMOVED)
             events_add_plain(out, rev, change_event_name(&list[i]), list[i].path);

@@ -13,6 +13,7 @@
 
 #include "fs/cmd/endpoint/endpoint_internal.h"
 #include "fs/cmd/endpoint/events.h"
+#include "fs/cmd/endpoint/listed.h"
 #include "fs/cmd/endpoint/side.h"
 #include "fs/common/settings/value.h"
 #include "store/base/clock.h"
@@ -287,10 +288,13 @@ int revision_open_some(struct client *c, struct revision_query *query, struct si
     return explain(c, query->rev ? client_format(c, "%" PRId64, query->rev) : "head", error);
 }
 
-void revision_preload(struct client *c, struct side *s, int64_t rev, const char *path)
+void revision_open_many(struct client *c, struct revision_query *queries, size_t n,
+                        struct side *out)
 {
-    if (endpoint_ops(c)->preload)
-        endpoint_ops(c)->preload(c, s, rev, path);
+    listed_open_many(c, queries, n, out);
+    buf_clear(c->why);
+    c->reason = NULL;
+    c->outage = 0;
 }
 
 int revision_open(struct client *c, int64_t rev, const char *path, uint32_t depth, struct side *out)

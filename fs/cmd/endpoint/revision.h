@@ -43,8 +43,9 @@ int revision_open_some(struct client *c, struct revision_query *query, struct si
 /* The same for a comparison of one path, with so many levels below it. */
 int revision_open(struct client *c, int64_t rev, const char *path, uint32_t depth,
                   struct side *out);
-/* Says that most of `path` will be read from that open revision, which may make that quicker. */
-void revision_preload(struct client *c, struct side *s, int64_t rev, const char *path);
+/* Opens as many of `n` sides as one request can. The others keep a `listing` of NULL. */
+void revision_open_many(struct client *c, struct revision_query *queries, size_t n,
+                        struct side *out);
 /* Fails if a directory above the path is a symbolic link in that open revision. */
 int revision_refuse_links(struct client *c, struct side *tree, const char *path);
 /* For a path of which the log has nothing to show: fails unless it exists at that revision. It

@@ -1,6 +1,6 @@
 /* One side of a comparison or of a copy: a directory of this machine, a revision in .quorum/at, or
- * the tree of a transaction. Its names are reached without following a symbolic link. A link that
- * somebody has put into the tree would otherwise lead a command of root out of it. */
+ * a member's listing. Its names are reached without following a symbolic link. A link that somebody
+ * has put into the tree would otherwise lead a command of root out of it. */
 #ifndef QFS_FS_CMD_ENDPOINT_SIDE_H
 #define QFS_FS_CMD_ENDPOINT_SIDE_H
 
@@ -47,23 +47,16 @@ struct side {
 
     char *dir; /* owned; the directory that was opened last, */
     int dir_fd;
-    struct side_known *known; /* owned; see side_remember */
 };
 
 #define SIDE_EMPTY ((struct side){.root = -1, .top = "", .listing = &(struct path_listing){0}})
 
 struct side_entry {
-    int dir;                        /* borrowed until the side is used again */
-    const char *name;               /* in it; "." for the root */
-    const struct side_known *known; /* if this is not NULL, the two above are not set */
-    struct path_entry *listed;      /* likewise */
-    struct side *side;              /* of `listed` */
+    int dir;                   /* borrowed until the side is used again */
+    const char *name;          /* in it; "." for the root */
+    struct path_entry *listed; /* if this is not NULL, the two above are not set */
+    struct side *side;         /* of `listed` */
 };
-
-/* From now on side_stat answers for this path from memory. Its entry serves only side_content and
- * side_xattrs, and has no attributes. Returns the bytes that this takes. */
-size_t side_remember(struct side *s, const char *path, const struct stat *st,
-                     const struct buf *content);
 
 /* A path of the tree as it is from the top of the side, which is "". */
 const char *side_below(const struct side *s, const char *path);
@@ -74,6 +67,8 @@ const char *side_below(const struct side *s, const char *path);
 int side_find(struct side *s, const char *path, struct side_entry *out);
 /* ENOENT: there is no such name. */
 int side_stat(struct side *s, const char *path, struct side_entry *entry, struct stat *st);
+/* EACCES: the listing has only the name or the status of this entry. */
+int side_check_readable(const struct path_entry *e);
 /* Opens a file or a directory for reading. Returns the descriptor, or -1 with errno. */
 int side_open(const struct side_entry *e);
 /* Replaces `out` by the content of a file, or the target of a symbolic link. */

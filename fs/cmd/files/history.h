@@ -24,6 +24,7 @@ struct history {
     struct events swaps;  /* those of editors' swap files, which are not among them; likewise */
     size_t *foreign;      /* owned; see struct extent */
     size_t foreign_cap;
+    int64_t floor, floor_ns; /* the revision at the time that was asked for last */
 };
 
 struct extent { /* of a save, as indexes of events */

@@ -5,6 +5,7 @@
 
 #include "fs/cmd/endpoint/compare.h"
 #include "fs/cmd/endpoint/events.h"
+#include "fs/cmd/endpoint/revision.h"
 
 struct patch {
     struct client *c;
@@ -27,6 +28,8 @@ int patch_touch_between(struct patch *p, int64_t old_rev, int64_t new_rev);
 void patch_touch_parents(struct patch *p);
 /* What was touched, with a directory before what is in it. The caller frees the array. */
 struct revision_scope *patch_scopes(struct patch *p, size_t *n);
+/* The query that patch_open makes. It borrows the paths of the patch. */
+struct revision_query patch_query(struct patch *p, int64_t rev);
 /* Opens a revision with at least what was touched. 0 or an exit status. */
 int patch_open(struct patch *p, int64_t rev, struct side *out);
 /* Appends the differences of what was touched to k->changes. 0 or an exit status. */

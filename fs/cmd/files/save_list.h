@@ -22,6 +22,10 @@ struct save_list {
     int64_t since;    /* only saves that end behind it are listed */
     size_t next;      /* the events before this index are given away */
     size_t next_swap; /* those of swap files before this one are newer than all that are left */
+
+    struct listed_save *batch; /* owned; those from `n_given` on are ready to be given away */
+    size_t n_batch, n_given;
+    size_t batch_size; /* it doubles with each batch, so that the first saves come at once */
 };
 
 /* Lists what has happened up to the revision `last`. save_list_close follows, also after a failure.

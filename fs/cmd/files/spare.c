@@ -6,18 +6,12 @@
 #include "fs/cmd/base/path.h"
 #include "store/store.h"
 
-static int find(struct side *s, const char *path, struct side_entry *out)
-{
-    struct stat st;
-
-    return s->listing ? side_stat(s, path, out, &st) : side_find(s, path, out);
-}
-
 static int has_lease(struct comparison *k, struct side *s, const char *path, bool *leased,
                      bool *is_closed)
 {
     struct side_entry e;
-    int error = find(s, path, &e);
+    struct stat st;
+    int error = side_stat(s, path, &e, &st);
 
     if (error)
         return compare_unreadable(k, s, path, error);
@@ -126,11 +120,12 @@ void spare_warn_of_leases(const struct changes *changes, struct side *before)
     for (size_t i = 0; (!error || error == EACCES) && i < changes->n; i++) {
         const struct change *x = &changes->list[i];
         struct side_entry e;
+        struct stat st;
         bool leased = false;
 
         if (x->kind != CHANGE_CHANGED || x->type != S_IFREG)
             continue;
-        error = find(before, x->path, &e);
+        error = side_stat(before, x->path, &e, &st);
         if (!error)
             error = side_has_lease(&e, &leased);
         if (leased)

@@ -24,7 +24,7 @@ static struct facts facts_of_new(struct comparison *k, const struct change *x)
         k->new->listing ? path_listing_find(k->new->listing, x->path) : NULL;
     struct stat st;
 
-    if (listed)
+    if (listed && !side_check_readable(listed))
         return (struct facts){listed->mode, listed->uid, listed->gid, listed->hash};
     if (!read_new(k, x, &st))
         return (struct facts){0};
