@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "replica/dir/dir.h"
 #include "store/base/err.h"
@@ -29,6 +30,16 @@ static int narrow(int dir, const char *name, mode_t *before)
     return fchmodat(dir, name, st.st_mode & ALLPERMS & ~(mode_t)NOT_OWNER, 0) ? errno : 0;
 }
 
+/* Whether somebody has put a link there who could not have chosen the daemon's files otherwise. */
+static bool is_foreign_link(int dir, const char *name)
+{
+    struct stat link, top;
+
+    return !fstatat(dir, name, &link, AT_SYMLINK_NOFOLLOW) && S_ISLNK(link.st_mode) &&
+           link.st_uid != 0 && link.st_uid != geteuid() &&
+           (fstat(dir, &top) || link.st_uid != top.st_uid);
+}
+
 /* The directory may belong to another user, as a container's volume does. Then the modes of the
  * files have to do. */
 int private_make(const char *path, struct buf *why)
@@ -47,6 +58,12 @@ int private_make(const char *path, struct buf *why)
 
         if (!dir_is_own_file(e->d_name))
             continue;
+        if (is_foreign_link(dirfd(dir), e->d_name)) {
+            buf_printf(why, "\"%s/%s\" is a symbolic link of another user; remove it", path,
+                       e->d_name);
+            err = QE_ACCES;
+            break;
+        }
         error = narrow(dirfd(dir), e->d_name, &mode);
         was_readable |= S_ISREG(mode) && mode & S_IROTH && dir_mode & S_IXOTH;
         if (error && stays_open) {

@@ -121,6 +121,15 @@ makes_all_files() { # makes_all_files UMASK
     fails_with 'state-1.db", and its mode cannot be changed' as_user serve volume --etcd off
 }
 
+@test "another user's link in an open data directory stops the start, and its target keeps its mode" {
+    mkdir -m 1777 shared
+    quorumfs init shared
+    install -m 644 /dev/null public
+    "${OTHER[@]}" ln -s ../public shared/state-2.db
+    fails_with 'state-2.db" is a symbolic link of another user' quorumfs serve shared --etcd off
+    same mode "$(stat -c %a public)" 644
+}
+
 @test "a token's file keeps a group that was chosen for it, and one that cannot be closed gets no secret" {
     quorumfs init d1 --listen "127.0.0.1:$port" --closed yes
     start 1
