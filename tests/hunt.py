@@ -52,11 +52,12 @@ EVERYDAY = ("shipped",)  # these builds run the everyday tests as they are
 
 # What `once` runs in the build `dev`, with the worst that can happen to users first.
 RISKS = (
-    "power/(cuts|log).*",
+    "power/(cuts|log|releases).*",
     "crash/.*",
     "cluster/killed(-(one|two)-old)?",
-    "cluster/upgrade(-(5760ea9|da2453e|0150585|ff248f68|c1222c0e|3cb3e58f|2d7ecfd9|2eae02ab|23266ff0))?",
-    "cluster/rolling(-(3cb3e58f|2d7ecfd9|2eae02ab|23266ff0))?",
+    "cluster/upgrade",
+    "cluster/rolling",
+    "releases/data(-.*)?",
     "sim/(three|five|one_grows|reads|locks|sick)-long",
     "model/.*-long",
     "tokens/(worlds|tokens|requests|faults)(-slow)?",
@@ -66,7 +67,7 @@ RISKS = (
     "cluster/lockstorm",
     "cluster/behind-timed",
     "cluster/(links|oneway|thin|uplink)-timed",
-    "cluster/(linear|serializable|killed|links)-(one|two)-2eae02ab(-timed)?",
+    "cluster/(linear|serializable|killed|links)-(one|two)-old(-timed)?",
     "fault/gray",
     "services/(patch_day-timed|path_units|watch_suites)",
     "jobs/(events|pairs)",

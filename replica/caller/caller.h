@@ -47,7 +47,6 @@ struct token_waiting {
 /* How the last connection was made. The next one tries that first. It begins as zeros. */
 struct token_route {
     bool is_proxied;
-    bool sends_first_byte; /* as members before 0.10.0 need it */
     bool has_worked;
 };
 

@@ -20,7 +20,6 @@ struct token_caller {
     bool has_listing, shows_hurried;
     uint64_t above_sum;
     bool needs_proof; /* the member is not known by its key */
-    uint32_t features;
     int64_t until_s;
     bool is_asking; /* an Ask is open */
 };

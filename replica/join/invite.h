@@ -7,7 +7,7 @@
  *   0 or 5  settings of a reader: 1 for reads = local or else 0, and forget-after in seconds
  *   4       CRC-32C of all before
  *
- * Numbers are little-endian. A line without settings has none of those bytes, so that 0.3.0 can read it. */
+ * Numbers are little-endian. */
 #ifndef QFS_REPLICA_INVITE_H
 #define QFS_REPLICA_INVITE_H
 

@@ -5,7 +5,7 @@
  * little at a time. An urgent frame passes all that wait. It can also pass the rest of a large
  * frame, because that is sent in fragments (frame.h). Other frames keep their order.
  *
- * Releases before 0.10.0 take no fragments, and get each frame at once. Raft loop only. */
+ * Greetings and what guests get are sent at once. Raft loop only. */
 #ifndef QFS_REPLICA_SEND_QUEUE_H
 #define QFS_REPLICA_SEND_QUEUE_H
 
@@ -32,7 +32,7 @@ struct send_request {
     void *data;
 };
 
-/* The other side has said that it takes fragments. */
+/* The greeting is over. */
 void send_queue_use_fragments(struct send_queue *q);
 /* `done` is called exactly once, later, if and only if this returns 0. QE_2BIG, QE_NOMEM, QE_IO. */
 int send_queue_add(struct send_queue *q, const struct send_request *request);

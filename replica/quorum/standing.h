@@ -60,7 +60,7 @@ struct standing_member {
     bool unable;             /* its database is damaged, its disk is full or stalls, or it hears no leader */
     bool damaged;            /* the first of these */
     enum standing_rewrite rewrite;
-    struct disk_room room;   /* DISK_PLENTY if its release does not say */
+    struct disk_room room;   /* DISK_PLENTY until it says */
     int64_t heard_ns;        /* when it said so; 0: never */
     uint64_t match;          /* leader: its log is known to be ours up to here */
     uint32_t can;            /* the highest level that its release knows; 0: it has not said */

@@ -28,7 +28,7 @@ enum token_right {
 };
 
 #define TOKEN_BACKUP_PATH "all"
-/* 0.5.0 takes a line that begins so for a comment. So a follower's token works there too. */
+/* It begins the lines that were added to the first syntax. */
 #define TOKEN_EXTENSION "#!"
 
 struct token_secret {

@@ -1,13 +1,13 @@
 #!/usr/bin/env bats
-# In 0.6.0 libraft writes the log. Each release follows the other one through a truncation and an
-# install, and starts with what the other one has left after kill -9.
+# This release and 0.10.0 follow each other through a truncation and an install.
+# Each starts with what the other one has left after kill -9.
 # bats file_tags=slow
 load ../lib/harness
 load ../lib/cluster
 
 setup() {
     NEW=$QUORUMFS
-    OLD=$("$QFS_LIB/release.sh" 60e9f7e9)
+    OLD=$("$QFS_LIB/release.sh" 23266ff0)
     export CLUSTER_SIZE=3
     root_file
     cd "$QFS_ROOT" || return 1
@@ -78,10 +78,10 @@ follows() { # follows PROGRAM-OF-1 PROGRAM-OF-THE-OTHERS
     first_returns_as "$2"
 }
 
-@test "this release follows 0.6.0" {
+@test "this release follows 0.10.0" {
     follows "$NEW" "$OLD"
 }
 
-@test "0.6.0 follows this release" {
+@test "0.10.0 follows this release" {
     follows "$OLD" "$NEW"
 }

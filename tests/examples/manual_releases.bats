@@ -7,7 +7,7 @@ load ../lib/netns
 load ../lib/machines
 load ../lib/manual
 
-declare -gA COMMITS=([0.4.1]=ff248f68 [0.5.0]=c1222c0e)
+declare -gA COMMITS=([0.4.1]=ff248f68 [0.5.0]=c1222c0e [0.10.0]=23266ff0)
 
 # installs RELEASE N...: from now on, `quorumfs` on these machines is that release, or "this" one.
 installs() {
@@ -40,22 +40,20 @@ cluster_of() {
 
 write_app() { types "host1# mkdir -p /mnt/q/app/run && echo 'listen $1;' >/mnt/q/app/site.conf"; }
 
-@test "members and a reader of 0.5.0 are upgraded, and a member goes back" {
-    cluster_of 0.5.0 3
-    types 'host1# quorumfs invite /mnt/q --reader >join.token && scp join.token host4:' \
-        'host4# quorumfs init /var/lib/quorumfs/q --join "$(cat join.token)" && systemctl start quorumfs@q'
+@test "members and a reader of 0.10.0 are upgraded, and a member goes back" {
+    cluster_of 0.10.0 3
+    types 'host1# quorumfs member add --mount /mnt/q --reader -o join.token && scp join.token host4:' \
+        'host4# quorumfs join /var/lib/quorumfs/q join.token && systemctl start quorumfs@q'
     write_greeting hello
     upgrade 2
     upgrade 3
     installs this 1
-    types releases.md#upgrading 'host1# echo auto-replace = no >>/var/lib/quorumfs/q/quorumfs.conf'
-    restart 1
-    types 'host1# quorumfs status /mnt/q --readers | grep -F 0.5.0'
+    types releases.md#upgrading 'host1# quorumfs status /mnt/q --readers | grep -F 0.10.0'
     upgrade 4
-    types 'host1# quorumfs status /mnt/q --readers >readers && grep -q host4 readers && ! grep -F 0.5.0 readers'
-    installs 0.5.0 1
+    types 'host1# quorumfs status /mnt/q --readers >readers && grep -q host4 readers && ! grep -F 0.10.0 readers'
+    installs 0.10.0 1
     types releases.md#go-back-to-the-older-release
-    runs 1 0.5.0
+    runs 1 0.10.0
     reads_greeting 1 hello
 }
 
@@ -68,7 +66,7 @@ write_app() { types "host1# mkdir -p /mnt/q/app/run && echo 'listen $1;' >/mnt/q
     installs this 1 2 3
     types 'host2# systemctl start quorumfs@q &' 'host3# systemctl start quorumfs@q &' \
         'host1# systemctl start quorumfs@q' host{2,3}'# wait $!' \
-        'host1# quorumfs status /mnt/q | grep "set level 7"' 'host1# quorumfs config set level 7 --mount /mnt/q'
+        'host1# quorumfs config get level --mount /mnt/q | grep -x 7'
     for id in 1 2 3; do wait_until 60 at "$id" grep -qx 'checksums: yes' /mnt/q/.quorum/status; done
     write_greeting later
     types host{2,3}'# systemctl stop quorumfs@q'
@@ -198,13 +196,11 @@ write_app() { types "host1# mkdir -p /mnt/q/app/run && echo 'listen $1;' >/mnt/q
 
 @test "the placeholder of a container is unmounted, and 0.4.1 mounts there" {
     local start='DATA=/var/lib/quorumfs/q OPTIONS=protect sh "$QFS_ROOT/examples/container/entrypoint.sh"'
-    installs 0.4.1 1
     types 'host1# quorumfs init /var/lib/quorumfs/q'
-    installs this 1
     types "host1# $start 2>log &" 'host1# test -e /mnt/q/.quorum/status # after a moment' \
         'host1# kill $! && wait' upgrades.md#unmount-a-placeholder
     installs 0.4.1 1
-    types 'host1# systemctl start quorumfs@q'
+    types 'host1# rm -r /var/lib/quorumfs/q && quorumfs init /var/lib/quorumfs/q && systemctl start quorumfs@q'
     runs 1 0.4.1
 }
 

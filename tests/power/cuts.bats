@@ -109,10 +109,10 @@ survives_cut() { # survives_cut SEED
     unplug
 }
 
-# The hunt also takes the way back to 0.6.0, in which libraft loads the log.
+# The hunt also takes the way back to 0.10.0.
 survives_cuts() {
     local round old
-    ! in_hunt || old=$("$QFS_LIB/release.sh" 60e9f7e9)
+    ! in_hunt || old=$("$QFS_LIB/release.sh" 23266ff0)
     record_a_life
     for round in $(seq "${QFS_CUTS:-10}"); do
         survives_cut "$QFS_SEED.$round"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Scripts read the output of `log`, so it stays as 0.9.0 has printed it. Our commands work with its member.
+# Scripts read the output of `log`, so it stays as 0.9.0 has printed it.
 # bats file_tags=slow
 load ../lib/harness
 load ../lib/commands
@@ -10,10 +10,7 @@ setup_file() {
 }
 teardown_file() { unmount_file; }
 setup() { enter_test; }
-teardown() {
-    [ -z "${server:-}" ] || { kill "$server" && wait "$server"; } || true
-    leave_test
-}
+teardown() { leave_test; }
 
 @test "in a pipe, and as JSON, the log is that of 0.9.0" {
     local began options
@@ -38,18 +35,4 @@ teardown() {
     timeout 60 "$RELEASED" log -f "$T" 3>&- | head -20 >"$S/old"
     wait $!
     diff "$S/old" "$S/new"
-}
-
-@test "a member of 0.9.0 shows saves, and commits no dry run" {
-    local before
-    "$RELEASED" serve "$S/data" --etcd off &>"$S/served" 3>&- &
-    server=$!
-    wait_until 60 quorumfs put --mount "$S/data" conf/f old
-    before=$(quorumfs log --saves -p --mount "$S/data" conf)
-    [[ $before == *+old* ]]
-    echo new >f
-    quorumfs publish -n f conf/f --mount "$S/data" >"$S/said" 2>&1
-    grep 'does not check a dry run' "$S/said"
-    grep '1 to change' "$S/said"
-    same log "$(quorumfs log --saves -p --mount "$S/data" conf)" "$before"
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# The reports of followers are shown, hidden and stored as in 0.9.0, whichever release the member
+# The reports of followers are shown, hidden and stored as in 0.10.0, whichever release the member
 # and the commands are of. One data directory is served by each release in turn.
 # bats file_tags=slow
 # shellcheck disable=SC2016,SC2153,SC2154,SC2164
@@ -9,7 +9,7 @@ load ../lib/commands
 
 setup_file() {
     local released
-    released=$("$QFS_LIB/release.sh" 2eae02ab)
+    released=$("$QFS_LIB/release.sh" 23266ff0)
     QUORUMFS=$released cluster_file 1 && allow_log 'parts: |control: '
     install "$released" "$QFS_ROOT/old"
     install "$QUORUMFS" "$QFS_ROOT/new"
@@ -63,11 +63,10 @@ show_files() {
     as_other cat "$M1/.quorum/delays" | without_ages
 }
 
-# show COMMAND...: all that it prints, and its status. The warning that a member of 0.9.0 does not
-# check a dry run says nothing of followers.
+# show COMMAND...: all that it prints, and its status.
 show() {
     { "$@" 2>&1 3>&- && echo 'status 0' || echo "status $?"; } |
-        sed -E '/does not check a dry run/d; s/("due_in_seconds": *)[1-9][0-9]*/\1TIME/g'
+        sed -E 's/("due_in_seconds": *)[1-9][0-9]*/\1TIME/g'
 }
 
 show_commands() { # show_commands RELEASE
@@ -89,7 +88,7 @@ observe() {
     done
 }
 
-all_are_as_in_0_9_0() {
+all_are_as_in_0_10_0() {
     local file
     for file in old.new new.old new.new; do diff -u old.old "$file"; done
 }
@@ -100,7 +99,7 @@ withdraw_all() {
     while IFS= read -r name; do printf '%s\n' "$name" >"$M1/.quorum/followers"; done <names
 }
 
-@test "random reports give the outputs and the stored files of 0.9.0" {
+@test "random reports give the outputs and the stored files of 0.10.0" {
     local member round seed=${QFS_SEED:-1} text
     for member in old new; do
         serve_by "$member"
@@ -116,7 +115,7 @@ withdraw_all() {
         serve_by "$member" "$seed"
         observe "$member"
     done
-    all_are_as_in_0_9_0
+    all_are_as_in_0_10_0
     diff -u old.stored new.stored
     for text in 'reason is hidden' 'a secret' $'\tpartial' $'\tlink' 'taken yet' 'edge0'; do
         grep -qF "$text" old.old || fail "no output has \"$text\""
@@ -141,7 +140,7 @@ show_refusal() {
     rm -rf "$dir"
 }
 
-@test "a follower shortens its name and its reason as in 0.9.0" {
+@test "a follower shortens its name and its reason as in 0.10.0" {
     local member commands
     for member in old new; do
         serve_by "$member"
@@ -150,6 +149,6 @@ show_refusal() {
             show_refusal "$commands" 1 open/conf --token-file "$QFS_ROOT/edge" >>"$member.$commands"
         done
     done
-    all_are_as_in_0_9_0
+    all_are_as_in_0_10_0
     same 'the longest report' "$(head -1 old.old | cut -f5- | tr -d '\n' | wc -c)" 1024
 }
