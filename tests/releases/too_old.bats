@@ -99,7 +99,7 @@ one_member() {
     by "$OLD" quorumfs member add --reader -o join.token --mount m1
     fails_with 'if it runs a release before 0.10.0, upgrade it' quorumfs get f --token-file token
     fails_with 'it runs a release before 0.10.0: upgrade the members first' quorumfs join d2 join.token
-    for command in 'get f' 'put f w' 'log f' 'wait f' 'member list' 'status' 'stop'; do
+    for command in 'put f w' 'log f' 'wait g' 'member list' 'token list' 'status' 'stop'; do
         # shellcheck disable=SC2086
         fails_with 'runs an older release' quorumfs $command --mount m1
     done

@@ -137,7 +137,7 @@ int endpoint_open_through_links(struct client *c, const char **path, const char 
     return endpoint_open(c, *path, false, out);
 }
 
-int endpoint_open_member(struct client *c)
+int endpoint_find_member(struct client *c)
 {
     const char *path = c->option[CLIENT_MOUNT];
 
@@ -146,6 +146,20 @@ int endpoint_open_member(struct client *c)
     if (endpoint_read(c, "leader"))
         return 0;
     return client_fail(c, "%s: %s", path, client_strerror(errno));
+}
+
+int endpoint_check_release(struct client *c)
+{
+    int64_t level;
+
+    return endpoint_read(c, "status") ? endpoint_status(c, "level", &level) : 0;
+}
+
+int endpoint_open_member(struct client *c)
+{
+    const int status = endpoint_find_member(c);
+
+    return status ? status : endpoint_check_release(c);
 }
 
 int endpoint_open_cluster(struct client *c)
