@@ -137,7 +137,7 @@ def print_table(columns: dict[str, tuple[Callable[[], Steps], Member | None]], r
 
 def main() -> None:
     parser = argparse.ArgumentParser(usage=__doc__)
-    parser.add_argument("programs", nargs="+", type=os.path.abspath)
+    parser.add_argument("programs", nargs="+", type=lambda word: os.path.abspath(word))
     parser.add_argument("--runs", type=int, default=3)
     options = parser.parse_args()
     for title, shape in SHAPES.items():

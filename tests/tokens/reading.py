@@ -66,7 +66,7 @@ def walk(at: Path, path: str, kind: int = 0) -> Iterator[tuple[str, dict[int, An
             yield from walk(at, f"{path}/{e.name}", stat.S_IFLNK if e.is_symlink() else kind)
         return
     is_link = stat.S_ISLNK(status.st_mode)
-    content = unless_refused(os.readlink if is_link else Path.read_text, at / path)
+    content = unless_refused(lambda p: os.readlink(p) if is_link else p.read_text(), at / path)
     facts |= {SIZE: status.st_size, CONTENT: (content or "").encode(), HASH: bool(content)}
     yield path, facts | {REVISION: bool(content), XATTRS: bool(content) and not is_link}
 
