@@ -49,7 +49,7 @@ restore() {
     write_on "$A" f "${1:-two}"
 }
 
-# ---- init --replace ----
+# ---- join --replace ----
 
 @test "one line joins, leaves a sound reader alone, and moves a running one to a restored cluster" {
     local old new
@@ -67,7 +67,7 @@ restore() {
     file_is "$R" f one
 
     new=$(reader_line)
-    fails_with 'another init is replacing it' flock "$QFS_ROOT/d$R" "$QUORUMFS" join "$QFS_ROOT/d$R" "$new" --replace
+    fails_with 'another join is replacing it' flock "$QFS_ROOT/d$R" "$QUORUMFS" join "$QFS_ROOT/d$R" "$new" --replace
     has "$(again "$new")" 'the running reader stops now'
     on "$R" daemon_gone 1
     umount -l "$QFS_ROOT/m$R"

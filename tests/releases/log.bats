@@ -22,7 +22,7 @@ teardown() { leave_test; }
     touch g
     quorumfs put "$T/brief" 1 --ttl 2s -m 'for a moment'
     wait_until 60 test ! -e brief
-    for options in '' -p --json '-n 3' "--s $((began + 6))" "--json --l 2" '--p --la 9'; do
+    for options in '' -p --json '-n 3' "--si $((began + 6))" "--json --l 2" '--p --la 9'; do
         # shellcheck disable=SC2086
         quorumfs log "$T" $options >"$S/new"
         # shellcheck disable=SC2086

@@ -36,7 +36,7 @@ struct fs_options {
     char *carried;     /* init: the settings that the line brings along, as text; NULL: those in DIR count */
     char *key;         /* init --key: the file with the secret of a list of members; "" */
     char *closed;      /* init --closed: yes or no; "": as the address wants it */
-    bool replace;      /* init --replace */
+    bool replace;      /* join --replace */
     char *from;        /* restore: a snapshot; "" */
     char *owner;       /* init --owner: UID:GID; or NULL */
     char *bump;        /* init --bump-revision: a number; "" */

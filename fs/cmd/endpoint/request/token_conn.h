@@ -39,7 +39,7 @@ int token_conn_connect(struct token_conn *conn);
 int token_conn_ensure(struct token_conn *conn);
 /* Ends the connection after an error of caller.h, and says why. It frees `why`. */
 int token_conn_fail(struct token_conn *conn, int err, struct buf *why);
-/* Makes the paths of --line and of the certificates absolute. */
+/* Makes the paths of the token's file and of the certificates absolute. */
 void token_conn_anchor_files(struct client *c);
 bool token_conn_is_refused(
     const struct token_conn *conn); /* by the last failure: the token, or its path */
