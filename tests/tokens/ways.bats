@@ -470,6 +470,17 @@ like_a_mount() {
     same "above the token's path" "$(stat -c '%a %g' "$M1"/app/above{,/own,/own/sub} | sort -u)" '2755 77'
 }
 
+too_much() {
+    local long
+    long=$(printf "/$(printf 'n%.0s' {1..200})%.0s" {1..21})
+    mkdir -p many "deep$long" && (cd many && seq 16385 | xargs touch)
+    ends_with 1 '16384 changes and 64 MiB: do it in parts' q publish many app
+    ends_with 1 'allowed are 4095' q publish deep app
+    ends_with 2 'allowed are 4095' q put "app$long" v
+}
+
+@test "a change that is too large or too deep is refused" { by_each_way too_much; }
+
 closed_pipe() {
     local first
     first=$(revision)

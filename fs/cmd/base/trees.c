@@ -18,6 +18,7 @@ static void keep(struct search *s, const struct mount_line *m)
     s->found = *m;
     s->found.table = NULL;
     s->found.point = client_format(s->c, "%s", m->point);
+    s->found.options = client_format(s->c, "%s", m->options);
     s->found.root = client_format(s->c, "%s", m->root);
 }
 
@@ -77,6 +78,14 @@ const char *trees_mount_of(struct client *c, const char *absolute)
     const char *inside;
 
     return trees_locate(c, absolute, &inside);
+}
+
+bool trees_is_read_only(struct client *c, const char *absolute)
+{
+    struct search s = {.c = c, .path = absolute};
+
+    return !mounts_each(note_innermost, &s) && s.found.point &&
+           !strncmp(s.found.options, "ro", strlen("ro")); /* that option comes first */
 }
 
 const char *trees_strip_mount(struct client *c, const char *path)

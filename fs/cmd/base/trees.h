@@ -18,5 +18,7 @@ bool trees_are_same(struct client *c, const char *a, const char *b);
 int trees_count(struct client *c, const char **one);
 /* The id of the cluster that a mount shows. 0 or an exit status. */
 int trees_cluster_id(struct client *c, const char *mount, const char **out);
+/* Whether the mount in which the path lies, which may be a bind mount, refuses changes. */
+bool trees_is_read_only(struct client *c, const char *absolute);
 
 #endif

@@ -134,5 +134,7 @@ int mount_open_path(struct client *c, const char *path, bool follow, const char 
         return client_fail(c, "\"%s\" is not on a quorumfs mount%s", path, suggest_key(c, path));
     if (path_is_within(*out, ".quorum"))
         return client_fail(c, "\"%s\" is in .quorum, which is not part of the tree", path);
-    return settle(c, mount, path);
+    mount_open_root(c, mount);
+    c->endpoint->rules.is_read_only = trees_is_read_only(c, absolute);
+    return 0;
 }
