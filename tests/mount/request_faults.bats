@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # A request of .quorum/request is whole or absent whatever happens, and holds up nobody else.
-# shellcheck disable=SC2016,SC2030,SC2031,SC2153,SC2154
+# shellcheck disable=SC2016,SC2030,SC2031,SC2034,SC2153,SC2154
 load ../lib/harness
 load ../lib/commands
 load ../lib/linger
@@ -11,7 +11,7 @@ setup() {
     S=$QFS_ROOT/s$BATS_TEST_NUMBER DIR=$QFS_ROOT/data$BATS_TEST_NUMBER MNT=$QFS_ROOT/mnt$BATS_TEST_NUMBER
     mkdir -p "$S/src"
     for n in 1 2 3; do head -c 200000 /dev/urandom >"$S/src/$n"; done # it is sent in parts
-    cd "$S"
+    cd "$S" || return
     jobs=()
 }
 teardown() {

@@ -27,6 +27,14 @@ ssize_t proc_read_text(pid_t tid, const char *file, char *out, size_t size)
     return n;
 }
 
+FILE *proc_open_lines(pid_t tid, const char *file)
+{
+    char path[64];
+
+    snprintf(path, sizeof path, "/proc/%d/%s", (int)tid, file);
+    return fopen(path, "re");
+}
+
 bool proc_find_field(const char *text, const char *key, int base, uint64_t *out)
 {
     const char *p = strstr(text, key);
