@@ -55,9 +55,7 @@ void subscription_fill_gaps(struct subscription *s);
 int subscription_next(struct subscription *s, struct events *out);
 /* Where the path leads at the events that were delivered last. */
 const char *subscription_path(struct subscription *s);
-/* The newest revision at which it is known to lead there. */
-int64_t subscription_newest(const struct subscription *s);
-/* Opens that path, without what is below it, at that revision or at that of such an event. */
+/* Opens that path, without what is below it, at a revision at which it is known to lead there. */
 int subscription_look(struct subscription *s, int64_t rev, struct side *out);
 void subscription_close(struct subscription *s);
 
