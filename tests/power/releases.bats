@@ -29,12 +29,9 @@ swap() {
 }
 
 write_some() { # write_some NAME
-    local i
-    for i in 1 2 3; do
-        write_on 1 "$1$i" "$1"
-        within 60 flock "$M1/$1$i" mv "$M1/$1$i" "$M1/$1$i.moved"
-        swap
-    done
+    write_on 1 "$1" "$1"
+    within 60 flock "$M1/$1" mv "$M1/$1" "$M1/$1.moved"
+    swap
 }
 
 listed() { (cd "$1" && cat .quorum/history/counter/* && fact counter mod_revision && grep '' ./*.moved); }
@@ -45,8 +42,10 @@ stored_revision() { # stored_revision N: of its database without the log
 print(*sqlite3.connect(sys.argv[1]).execute("SELECT rev FROM meta").fetchone())' copy/state-*.db
 }
 
-@test "writes that are only in the old logs are all there, and the members are equal" {
-    local id count=0 before last length round stored
+# Member 3 falls behind, and the database of member 2 is flushed later. So they differ for certain.
+# Then the moment after each of three more swaps is noted.
+record_writes() {
+    local id moment count=0
     for id in $(members); do truncate -s 320M "images/d$id" && mkfs.ext4 -q "images/d$id"; done
     recording_begins
     rmdir d?/lost+found
@@ -54,35 +53,41 @@ print(*sqlite3.connect(sys.argv[1]).execute("SELECT rev FROM meta").fetchone())'
     by "$OLD" cluster_init
     by "$OLD" members_start
     wait_all_serve
+    hand_over 1
     write_on 1 counter 0
-    for id in 2 3; do # a stop flushes the database
-        hand_over 1
-        write_some "before$id-"
-        file_is "$id" counter "$count"
-        member_end "$id"
-        by "$OLD" members_start "$id"
-        wait_all_follow
+    write_some first
+    member_pause 3
+    write_some second
+    wait_until 60 file_is 2 counter "$count"
+    sync -f d2
+    for moment in 1 2 3; do
+        write_some "last$moment"
+        lengths[moment]=$(stat -c %s record)
+        revisions[moment]=$(fact "$M1/counter" mod_revision)
+        trees[moment]=$(listed "$M1")
     done
-    write_some last
-    before=$(listed "$M1")
-    last=$(fact "$M1/counter" mod_revision)
-    length=$(stat -c %s record)
     all_killed
     recording_ends
+}
 
-    for round in $(seq "$(rounds_of 1 4)"); do
+@test "writes that are only in the old logs are all there, and the members are equal" {
+    local id moment stored met=0 lengths=() revisions=() trees=()
+    record_writes
+    for moment in 3 2 1; do
         rm -rf cut
-        disks cut images record cut "$QFS_SEED.$round" --at "$length"
+        disks cut images record cut "$QFS_SEED.$moment" --at "${lengths[moment]}"
         plug_in cut
         stored=$(for id in $(members); do stored_revision "$id"; done | sort -nu)
-        (($(wc -l <<<"$stored") > 1 && $(tail -1 <<<"$stored") < last)) ||
-            fail "the case was not met: the databases have the revisions $stored of $last"
+        # A checkpoint may just have flushed the last swap.
+        if (($(wc -l <<<"$stored") > 1 && $(tail -1 <<<"$stored") < revisions[moment])); then met=1; fi
         members_start
         all_say 'level: 7'
-        for id in $(members); do same "the tree on member $id" "$(listed "m$id")" "$before"; done
+        for id in $(members); do same "the tree on member $id" "$(listed "m$id")" "${trees[moment]}"; done
         wait_until 30 hashes_agree
         all_killed
         for id in $(members); do within 60 "$QUORUMFS" check "d$id"; done
         unplug
+        ((!met)) || in_hunt || break
     done
+    ((met)) || fail "at no moment was the last swap only in the logs"
 }
