@@ -3,7 +3,7 @@
 
 It runs each beside a mount and with a token, by turns with git or another peer, and with the release
 OTHER. A figure is the median of the processor time of the command and its daemon together.
-Run it by tests/lib/alone.sh, since its ports are fixed. It needs root, git and rsync."""
+Run it by tests/lib/alone.sh, since its ports are fixed. It needs root, git, rsync and pgrep."""
 
 import argparse
 import contextlib
@@ -37,7 +37,8 @@ Steps = Iterator[tuple[str, str]]  # a row, or "" for a step that is not measure
 
 
 def run(command: str) -> None:
-    subprocess.run(command.split(), check=True, stdout=subprocess.DEVNULL)
+    done = subprocess.run(command.split(), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+    assert done.returncode == 0, (command, done.stderr)
 
 
 def write_tree(top: str, paths: list[str], n_lines: int) -> None:
@@ -48,8 +49,12 @@ def write_tree(top: str, paths: list[str], n_lines: int) -> None:
 
 
 def seconds_of(pid: int) -> float:
-    """Of all threads of a process, by its clock of clock_getcpuclockid(3)."""
-    return time.clock_gettime((~pid << 3) | 2)
+    """Of a process with its children. The clock is that of clock_getcpuclockid(3)."""
+    seconds = 0.0
+    with contextlib.suppress(OSError):  # it has just ended
+        seconds = time.clock_gettime((~pid << 3) | 2)
+    found = subprocess.run(["pgrep", "-P", str(pid)], capture_output=True).stdout
+    return seconds + sum(seconds_of(int(child)) for child in found.split())
 
 
 class Member:
@@ -66,9 +71,16 @@ class Member:
             time.sleep(0.05)
         run(f"{program} token create b --publish b -o {name}.token --mount {name}")
 
-    def requests(self) -> int:
+    def metric(self, name: str) -> int:
         metrics = Path(self.name, ".quorum/metrics").read_text()
-        return int(metrics.split("\nquorumfs_requests_total ")[1].split()[0])
+        return int(metrics.split(f"\nquorumfs_{name} ")[1].split()[0])
+
+    def counters(self) -> tuple[float, int]:
+        """The replay for inotify goes on after a command, and belongs to its cost."""
+        while self.metric("replay_waiting"):
+            time.sleep(0.1)
+        requests = self.metric("requests_total")
+        return seconds_of(self.daemon.pid), requests
 
     def steps(self, way: str) -> Steps:
         """They begin and end without the directory."""
@@ -103,17 +115,19 @@ def peer_steps() -> Steps:
     yield "", "rm -rf git"
 
 
-def measure(steps: Steps, member: Member | None) -> Iterator[tuple[str, float, int]]:
-    def counters() -> tuple[float, int]:
-        used = resource.getrusage(resource.RUSAGE_CHILDREN)
-        daemon = seconds_of(member.daemon.pid) if member else 0
-        return used.ru_utime + used.ru_stime + daemon, member.requests() if member else 0
+def seconds_of_command(command: str) -> float:
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    run(command)
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return after.ru_utime - before.ru_utime + after.ru_stime - before.ru_stime
 
+
+def measure(steps: Steps, member: Member | None) -> Iterator[tuple[str, float, int]]:
+    after = member.counters() if member else (0, 0)
     for row, command in steps:
-        before = counters()
-        run(command)
-        after = counters()
-        yield row, after[0] - before[0], after[1] - before[1]
+        seconds = seconds_of_command(command)
+        before, after = after, member.counters() if member else (0, 0)
+        yield row, seconds + after[0] - before[0], after[1] - before[1]
 
 
 def print_table(columns: dict[str, tuple[Callable[[], Steps], Member | None]], runs: int) -> None:
