@@ -172,7 +172,7 @@ publish_first() { # mount|token
         quorumfs invite "$MNT" --name "${T##*/}" --only "${T##*/}/app" >token
         from=("${T##*/}/app" --line "$S/token")
     else
-        quorumfs token create "${T##*/}" --mount "$MNT" --read "${T##*/}/app" >token
+        quorumfs token create "${T##*/}" --mount "$MNT" --read "${T##*/}/app" >./token
         from=("${T##*/}/app" --token-file "$S/token")
     fi
     chmod a+r token # several users follow with it

@@ -39,7 +39,7 @@ by_transaction() {
 
 @test "inotify, streams, etcd's watches and followers hear of each kind of writer" {
     local way revision
-    quorumfs token create w --mount "$M1" --read "$T" --announce "$T" >token
+    quorumfs token create w --mount "$M1" --read "$T" --announce "$T" >./token
     chown 54321 token
     revision=$(on 1 rev)
     watch inotify -m --format '%e %f' -e create,close_write "$M1/$T"
