@@ -69,11 +69,13 @@ show() {
         sed -E 's/("due_in_seconds": *)[1-9][0-9]*/\1TIME/g'
 }
 
-show_commands() { # show_commands RELEASE
-    local token program=(timeout 120 "$QFS_ROOT/$1")
+# show_commands RELEASE MEMBER. Beside a mount of 0.10.0, only its own commands write.
+show_commands() {
+    local token program=(timeout 120 "$QFS_ROOT/$1") writer=(timeout 120 "$QFS_ROOT/$1")
+    [ "$2" = new ] || writer=(timeout 120 "$QFS_ROOT/old")
     show "${program[@]}" rollout "$M1" --json
-    show "${program[@]}" rollback "$M1/open/conf" --now -n
-    show as_other "${program[@]}" rollback "$M1/open/conf" --now -n
+    show "${writer[@]}" rollback "$M1/open/conf" --now -n
+    show as_other "${writer[@]}" rollback "$M1/open/conf" --now -n
     for token in narrow wide; do
         show "${program[@]}" rollout open --json --token-file "$QFS_ROOT/$token"
         show "${program[@]}" rollback open/conf --now -n --token-file "$QFS_ROOT/$token"
@@ -84,7 +86,7 @@ show_commands() { # show_commands RELEASE
 observe() {
     local commands
     for commands in old new; do
-        { show_files && show_commands "$commands"; } >>"$1.$commands"
+        { show_files && show_commands "$commands" "$1"; } >>"$1.$commands"
     done
 }
 
