@@ -46,8 +46,8 @@ packages_of_hunt=(clang libclang-rt-14-dev gcc-aarch64-linux-gnu libc6-dev-arm64
     netavark aardvark-dns containerd runc containernetworking-plugins openssh-client secilc)
 
 # The earlier releases that tests run. A compiler beside the tests would slow their daemons down.
-releases_of_ci=(23266ff0 2eae02ab 2d7ecfd9 3cb3e58f 60e9f7e9 ff248f68)
-releases_of_hunt=(c1222c0e f644c60 ff3bf84 0150585 da2453e 92a5e81 d69fadb 5760ea9)
+releases_of_ci=(23266ff0 2eae02ab 2d7ecfd9 3cb3e58f 60e9f7e9 ff248f68 0150585)
+releases_of_hunt=(c1222c0e f644c60 ff3bf84 da2453e 92a5e81 d69fadb 5760ea9)
 
 root=$(cd "$(dirname "$0")/.." && pwd)
 build=$(realpath -m -- "${BUILD_DIR:-$root/build}")

@@ -6,6 +6,7 @@
 # shellcheck disable=SC2119,SC2153,SC2154
 load ../lib/harness
 load ../lib/cluster
+load ../lib/api
 load ../releases/old
 load disks
 
@@ -28,18 +29,38 @@ swap() {
     rmdir "$txn"
 }
 
+# From level 6 on, a chmod gives a key of etcd a new revision. So this one fails if the log of
+# 0.2.0 is applied by today's rules.
+swap_key() {
+    local seen
+    chmod $((count % 2 ? 600 : 644)) "$M1/key"
+    seen=$(ctl get /key -w fields | sed -n 's/^"ModRevision" : //p')
+    printf 'mod("/key") = "%s"\n\nput /key %s\n\n\n' "$seen" "$count" | ctl txn >answer
+    grep -qx SUCCESS answer
+}
+
 write_some() { # write_some NAME
     write_on 1 "$1" "$1"
     within 60 flock "$M1/$1" mv "$M1/$1" "$M1/$1.moved"
     swap
+    swap_key
 }
 
-listed() { (cd "$1" && cat .quorum/history/counter/* && fact counter mod_revision && grep '' ./*.moved); }
+listed() { (cd "$1" && cat .quorum/history/counter/* key && fact counter mod_revision && grep '' ./*.moved); }
 
 stored_revision() { # stored_revision N: of its database without the log
     rm -rf copy && mkdir copy && cp "d$1"/state-*.db* copy/
     python3 -c 'import sqlite3, sys
 print(*sqlite3.connect(sys.argv[1]).execute("SELECT rev FROM meta").fetchone())' copy/state-*.db
+}
+
+# The hash that `check` prints covers all that is replicated, and not only the tree.
+states_are_equal() {
+    local id
+    for id in $(members); do within 60 "$QUORUMFS" check "d$id"; done >checked
+    grep -o 'applied [0-9]* of term .*' checked | sort -u >states
+    [ -s states ]
+    same "indexes with several states" "$(cut -d' ' -f2 states | uniq -d)" ''
 }
 
 # Member 3 falls behind, and the database of member 2 is flushed later. So they differ for certain.
@@ -51,10 +72,14 @@ record_writes() {
     rmdir d?/lost+found
     chmod 700 d?
     by "$OLD" cluster_init
-    by "$OLD" members_start
+    ETCD=127.0.0.1:$(api_port)
+    QUORUMFS_ETCD=http://$ETCD by "$OLD" on 1 daemon_launch
+    by "$OLD" members_start 2 3
+    on 1 member_ready
     wait_all_serve
     hand_over 1
     write_on 1 counter 0
+    wait_until 60 ctl put /key 0
     write_some first
     member_pause 3
     write_some second
@@ -63,7 +88,7 @@ record_writes() {
     for moment in 1 2 3; do
         write_some "last$moment"
         lengths[moment]=$(stat -c %s record)
-        revisions[moment]=$(fact "$M1/counter" mod_revision)
+        revisions[moment]=$(fact "$M1/key" mod_revision)
         trees[moment]=$(listed "$M1")
     done
     all_killed
@@ -85,7 +110,7 @@ record_writes() {
         for id in $(members); do same "the tree on member $id" "$(listed "m$id")" "${trees[moment]}"; done
         wait_until 30 hashes_agree
         all_killed
-        for id in $(members); do within 60 "$QUORUMFS" check "d$id"; done
+        states_are_equal
         unplug
         ((!met)) || in_hunt || break
     done
