@@ -214,6 +214,7 @@ struct store_today {
     const void *who;
     uint64_t listed_from; /* directories from this one down must be readable, too; 0: none */
     uint64_t open_dir;    /* the user may pass this directory and all above it */
+    uint64_t open_above;  /* another such one, above a former open_dir; only without listed_from */
     uint64_t shut_dir;    /* the user may not pass this one, or one above it */
     int64_t rows;         /* how many inodes were looked at */
 };

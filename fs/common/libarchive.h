@@ -11,9 +11,6 @@
 
 #define LIBARCHIVE_FUNCTIONS(X) \
     X(archive_entry_clear) \
-    X(archive_entry_copy_pathname) \
-    X(archive_entry_copy_symlink) \
-    X(archive_entry_filetype) \
     X(archive_entry_free) \
     X(archive_entry_gid) \
     X(archive_entry_gname) \
@@ -56,10 +53,7 @@
     X(archive_write_header) \
     X(archive_write_new) \
     X(archive_write_open) \
-    X(archive_write_open_fd) \
-    X(archive_write_set_bytes_in_last_block) \
     X(archive_write_set_bytes_per_block) \
-    X(archive_write_set_format_pax) \
     X(archive_write_set_format_pax_restricted) \
     X(archive_write_set_format_ustar) \
     X(archive_write_set_options)

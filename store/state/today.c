@@ -81,24 +81,30 @@ static int check_inode(struct conn *c, struct store_today *t, uint64_t ino, unsi
     return err;
 }
 
+/* Siblings are mostly asked about in a row, so the directory above `dir` is remembered too. */
 static int check_way(struct conn *c, struct store_today *t, uint64_t dir)
 {
     unsigned want = t->listed_from ? KV_READ | KV_SEARCH : KV_SEARCH;
+    uint64_t second = t->open_above;
 
-    for (int depth = 0; depth < DEPTH_MAX; depth++) {
+    for (int depth = 0; dir != t->open_dir && dir != t->open_above; depth++) {
         uint64_t above = 0;
-        int err;
+        int err = depth < DEPTH_MAX ? 0 : QE_NAMETOOLONG;
 
-        if (dir == t->open_dir || dir == t->shut_dir)
-            return dir == t->open_dir ? 0 : QE_ACCES;
-        err = check_inode(c, t, dir, want, &above);
-        if (err || dir == STORE_ROOT_INO)
+        if (!err)
+            err = dir == t->shut_dir ? QE_ACCES : check_inode(c, t, dir, want, &above);
+        if (err)
             return err;
+        if (dir == STORE_ROOT_INO)
+            break;
         if (dir == t->listed_from)
             want = KV_SEARCH;
+        if (depth == 0 && !t->listed_from)
+            second = above;
         dir = above;
     }
-    return QE_NAMETOOLONG;
+    t->open_above = second;
+    return 0;
 }
 
 int today_allows(struct conn *c, struct store_today *t, uint64_t ino, unsigned want)

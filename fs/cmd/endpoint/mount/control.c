@@ -14,20 +14,12 @@ const char *mount_control(const struct client *c)
     return c->endpoint->control;
 }
 
-static const char *below_control(struct client *c, const char *dir, const char *name)
-{
-    assert(path_is_within(dir, mount_control(c)));
-    return client_format(c, "%s/%s", dir, name) + strlen(mount_control(c)) + 1;
-}
-
-const char *mount_read(struct client *c, const char *dir, const char *name)
-{
-    return endpoint_read(c, below_control(c, dir, name));
-}
-
 int mount_write(struct client *c, const char *dir, const char *name, const char *line)
 {
-    return endpoint_write(c, below_control(c, dir, name), line);
+    const char *file = client_format(c, "%s/%s", dir, name);
+
+    assert(path_is_within(dir, mount_control(c)));
+    return endpoint_write(c, file + strlen(mount_control(c)) + 1, line);
 }
 
 int mount_make_lease(struct client *c, char *template)
