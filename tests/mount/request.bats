@@ -39,6 +39,12 @@ by() {
         '2755:77 2755:77 2755:77 2755:77 644:77'
 }
 
+@test "a read-only setgid directory gives its owner no group that the owner is not in" {
+    mkdir -m 2555 app && chown 1234:77 app && touch "$S/src/f"
+    as_user publish "$S/src" app
+    same group "$(stat -c %g app/f)" 1234
+}
+
 @test "a user's put clears the setuid bit, and needs the owner only for another mode" {
     touch own other && chown 1234 own && chmod 4755 own && chmod 4766 other
     ends_with 1 'not permitted' as_user put --mode 600 other v
