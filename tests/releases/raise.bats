@@ -1,6 +1,5 @@
 #!/usr/bin/env bats
 # A start raises an old cluster to level 7 before it serves. It says for whom it waits, and gives up.
-# bats file_tags=slow
 # shellcheck disable=SC2016,SC2119,SC2153,SC2154
 load ../lib/harness
 load ../lib/cluster
@@ -22,6 +21,7 @@ address_of() { tr , '\n' <<<"$CLUSTER_LIST" | sed -n "s/^$1=//p"; }
 missing() { echo "member $1 at \"$(address_of "$1")\" is missing"; }
 is_not_served() { if on "$1" mounted || [ -e "m$1.exit" ]; then fail "member $1 does not wait"; fi; }
 
+# bats test_tags=slow
 @test "a member waits for a majority and names it, and the last one comes by the log" {
     old_cluster_runs 3
     all_killed
@@ -38,6 +38,7 @@ is_not_served() { if on "$1" mounted || [ -e "m$1.exit" ]; then fail "member $1 
     wait_until 30 hashes_agree
 }
 
+# bats test_tags=slow
 @test "a start fails at its deadline or at a signal, and the old release can go on" {
     local said status=0
     needs_failpoints
@@ -70,6 +71,7 @@ is_not_served() { if on "$1" mounted || [ -e "m$1.exit" ]; then fail "member $1 
     ((SECONDS - began >= 300))
 }
 
+# bats test_tags=slow
 @test "under a leader of 0.10.0 a member waits for all, and names the one that is down" {
     local before
     before=$(program_of "$RELEASE_BEFORE")
@@ -87,6 +89,7 @@ is_not_served() { if on "$1" mounted || [ -e "m$1.exit" ]; then fail "member $1 
     everywhere g more
 }
 
+# bats test_tags=slow
 @test "a lone member that finds damage does not wait" {
     needs_failpoints
     old_cluster_runs 1
@@ -101,6 +104,7 @@ is_not_served() { if on "$1" mounted || [ -e "m$1.exit" ]; then fail "member $1 
     logs 1 'is damaged, so it cannot come to level 7: restore a backup'
 }
 
+# bats test_tags=slow
 @test "a reader waits for the members, and then follows them to the level" {
     local before
     before=$(program_of "$RELEASE_BEFORE")
@@ -123,6 +127,7 @@ is_not_served() { if on "$1" mounted || [ -e "m$1.exit" ]; then fail "member $1 
     file_is 2 f old
 }
 
+# bats test_tags=slow
 @test "a database of format 2 is refused, and stays as it is" {
     local remedy='its format is 2: mount it once with 0.10.0'
     old_cluster_runs 1
