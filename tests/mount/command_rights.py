@@ -47,10 +47,12 @@ def writable_if_own(path: str) -> Iterator[None]:
         os.chmod(path, mode_of(path) & ~stat.S_IWUSR)
 
 
-def list_all(path: str) -> list[str]:
-    if not stat.S_ISDIR(os.lstat(path).st_mode):
-        return [path]
-    return [f"{path}/"] + [p for n in os.listdir(f"{path}/.") for p in list_all(f"{path}/{n}")]
+def list_all(path: str) -> None:
+    """As find does, it takes the types from the directory."""
+    if stat.S_ISDIR(os.lstat(path).st_mode):
+        for entry in os.scandir(path):
+            if entry.is_dir():
+                list_all(entry.path)
 
 
 def put(path: str, content: bytes, mode: int) -> None:
@@ -63,7 +65,7 @@ def put(path: str, content: bytes, mode: int) -> None:
 def remove_all(path: str) -> None:
     if not os.path.isdir(path):
         return os.unlink(path)
-    for name in os.listdir(f"{path}/."):
+    for name in os.listdir(path):
         with writable_if_own(path):
             remove_all(f"{path}/{name}")
     os.rmdir(path)
@@ -165,7 +167,7 @@ def random_step(rng: random.Random, top: str, tree: Tree, uid: int, umask: int) 
     if kind == "rm -r":
         return Step(["rm", "-r", "{}"], path, remove_all)
     if kind == "ls":
-        return Step(["ls", "-r", "{}"], path, lambda p: None if list_all(p) else b"")
+        return Step(["ls", "-r", "{}"], path, list_all)
     if kind in ("publish", "dry"):
         source = f"{SCRATCH}/source{len(os.listdir(SCRATCH))}"
         is_dir = os.path.isdir(f"{top}/{path}") if path in tree else rng.random() < 0.5
