@@ -48,7 +48,6 @@ const struct stmt_def stmt_defs[STMT_N] = {
     [STMT_NODE_OF_VERSION] = {"SELECT " NODE_COLUMNS ", ino FROM node WHERE ino = (SELECT ino FROM ver WHERE seq = ?1)", WRITE},
     [STMT_NODE_ALL] = {"SELECT " NODE_COLUMNS ", ino FROM node ORDER BY ino", WRITE},
     [STMT_NODE_ATTR] = {"SELECT " ATTR_COLUMNS ", nlink FROM node WHERE ino = ?1", READ},
-    [STMT_NODE_XATTR] = {"SELECT xattr FROM node WHERE ino = ?1 AND parent IS NOT NULL", READ},
     [STMT_NODE_BY_NAME] = {"SELECT ino FROM node WHERE parent = ?1 AND name = ?2", READ},
     [STMT_NODE_BORN_BY] = {"SELECT ino FROM node WHERE parent = ?1 AND name = ?2 AND born <= ?3", READ},
     [STMT_NODE_ENTRIES] = {"SELECT entries FROM node WHERE ino = ?1 AND parent IS NOT NULL", READ},
