@@ -6,6 +6,7 @@
 #include "replica/dir/segment.h"
 #include "replica/member.h"
 #include "store/base/clock.h"
+#include "store/base/failpoint.h"
 #include "store/base/log.h"
 #include "store/base/units.h"
 
@@ -35,12 +36,10 @@ static bool go_on(void *data, bool may_pause)
 
 static int64_t rest_after(int64_t pass_ns)
 {
-#ifdef QFS_FAILPOINTS
-    const char *env = getenv("QUORUMFS_TEST_SCRUB_MS");
+    const int64_t test_ms = TEST_NUMBER("QUORUMFS_TEST_SCRUB_MS", 0);
 
-    if (env && strtoll(env, NULL, 10) > 0)
-        return strtoll(env, NULL, 10) * MS;
-#endif
+    if (test_ms)
+        return test_ms * MS;
     return pass_ns > REST_NS / REST_FACTOR ? pass_ns * REST_FACTOR : REST_NS;
 }
 

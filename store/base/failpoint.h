@@ -11,12 +11,17 @@
 #define QFS_BASE_FAILPOINT_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #ifdef QFS_FAILPOINTS
 bool failpoint_hit(const char *name); /* any thread */
 #define FAILPOINT(name) failpoint_hit(name)
+/* The positive number that a test has put into that variable of the environment, else `usual`. */
+int64_t failpoint_number(const char *variable, int64_t usual);
+#define TEST_NUMBER(variable, usual) failpoint_number(variable, usual)
 #else
 #define FAILPOINT(name) false
+#define TEST_NUMBER(variable, usual) ((int64_t)(usual))
 #endif
 
 #endif

@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "fs/etcd/wire/wire_parts.h"
+#include "store/base/failpoint.h"
 #include "store/base/units.h"
 
 enum {
@@ -203,13 +204,7 @@ void limits_begin_ticks(struct api_wire *wire)
 /* Tests do not wait for a minute. */
 static int64_t shortened(int64_t ms)
 {
-#ifdef QFS_FAILPOINTS
-    const char *text = getenv("QUORUMFS_TEST_ETCD_PATIENCE_MS");
-
-    if (text)
-        return strtoll(text, NULL, 10);
-#endif
-    return ms;
+    return TEST_NUMBER("QUORUMFS_TEST_ETCD_PATIENCE_MS", ms);
 }
 
 void limits_init(struct api_wire *wire)
