@@ -17,6 +17,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/stat.h>
 
 #include "store/author.h"
 #include "store/base/buf.h"
@@ -39,6 +40,10 @@ struct store_reader;
 enum store_kind { STORE_FILE = 0, STORE_DIR = 1, STORE_SYMLINK = 2 };
 #define STORE_ROOT_INO UINT64_C(1)
 static inline enum store_kind store_ino_kind(uint64_t ino) { return (enum store_kind)(ino & 3); }
+static inline uint32_t store_ino_type(uint64_t ino) /* its bits of a mode */
+{
+    return store_ino_kind(ino) == STORE_DIR ? S_IFDIR : store_ino_kind(ino) == STORE_SYMLINK ? S_IFLNK : S_IFREG;
+}
 
 struct store_bytes {
     const void *data; /* borrowed; may be NULL when len is 0 */
