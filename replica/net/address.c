@@ -12,6 +12,7 @@
 #include <uv.h>
 
 #include "store/base/err.h"
+#include "store/base/sockets.h"
 
 int address_parse(const char *text, struct address *out)
 {
@@ -75,22 +76,13 @@ static bool as_ip4(const struct sockaddr *sa, uint32_t *out)
     return false;
 }
 
-bool address_is_loopback(const struct sockaddr *sa)
-{
-    uint32_t ip;
-
-    if (as_ip4(sa, &ip))
-        return ip >> 24 == 127;
-    return sa->sa_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&((const struct sockaddr_in6 *)sa)->sin6_addr);
-}
-
 static bool host_in_digits(const char *text, char out[ADDRESS_HOST_TEXT_SIZE])
 {
     char whole[ADDRESS_HOST_TEXT_SIZE + sizeof ":65535"];
     struct sockaddr_storage sa;
     struct address a;
 
-    if (address_parse(text, &a) || !address_literal(&a, &sa) || address_is_loopback((struct sockaddr *)&sa))
+    if (address_parse(text, &a) || !address_literal(&a, &sa) || sockets_is_loopback((struct sockaddr *)&sa))
         return false;
     address_text((struct sockaddr *)&sa, whole, sizeof whole);
     snprintf(out, ADDRESS_HOST_TEXT_SIZE, "%.*s", (int)(strrchr(whole, ':') - whole), whole);
@@ -129,7 +121,7 @@ void address_limit_packets(int fd, const struct sockaddr *sa)
 {
     const int segment_bytes = 1220;
 
-    if (!address_is_loopback(sa))
+    if (!sockets_is_loopback(sa))
         (void)setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &segment_bytes, sizeof segment_bytes);
 }
 

@@ -27,7 +27,6 @@ bool address_take_next(const char **list, char *out, size_t size);
 bool address_literal(const struct address *a, struct sockaddr_storage *out);
 /* Whether both texts are HOST:PORT in digits, with different hosts, neither of which is loopback. `host` then gets that of `seen`. */
 bool address_seems_translated(const char *own, const char *seen, char host[ADDRESS_HOST_TEXT_SIZE]);
-bool address_is_loopback(const struct sockaddr *sa);
 bool address_is_any(const struct sockaddr *sa);  /* 0.0.0.0, [::]: good for listening only */
 bool address_is_link_local(const struct sockaddr *sa); /* of IPv6 */
 bool address_error_is_local(int error); /* this errno of connect says that we have no route, or lack the family */

@@ -12,6 +12,7 @@
 #include "replica/replica.h"
 #include "store/base/err.h"
 #include "store/base/log.h"
+#include "store/base/sockets.h"
 
 struct resolved {
     struct address name;
@@ -64,7 +65,7 @@ static int resolve(const char *listen, enum bind_scope scope, struct resolved *r
         freeaddrinfo(list);
         r->is_local_by_choice = strstr(r->name.host, "localhost") != NULL;
     }
-    if (scope == BIND_LOOPBACK && !address_is_loopback(address_at(r, 0)))
+    if (scope == BIND_LOOPBACK && !sockets_is_loopback(address_at(r, 0)))
         return refuse(listen, QE_PERM,
                       "without TLS everybody who reaches that address could read and change the "
                       "tree, and insecure = yes is not set",
@@ -77,7 +78,7 @@ static int resolve(const char *listen, enum bind_scope scope, struct resolved *r
 static bool is_placeholder(const struct resolved *r)
 {
     return !r->is_local_by_choice &&
-           (address_is_loopback(address_at(r, 0)) || address_is_link_local(address_at(r, 0)));
+           (sockets_is_loopback(address_at(r, 0)) || address_is_link_local(address_at(r, 0)));
 }
 
 static void warn_of_unreached(const struct resolved *r)
@@ -88,7 +89,7 @@ static void warn_of_unreached(const struct resolved *r)
     if (r->is_local_by_choice)
         return;
     address_text(address_at(r, 0), first, sizeof first);
-    if (address_is_loopback(address_at(r, 0)))
+    if (sockets_is_loopback(address_at(r, 0)))
         log_warn("peer",
                  "\"%s\" is a loopback address on this machine: other machines do not reach it; "
                  "with listen = 0.0.0.0:%s and advertise = %s:%s they can ([::] for IPv6 too)",
