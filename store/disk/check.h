@@ -32,6 +32,7 @@ int check_query(struct check *k, const char *sql, sqlite3_stmt **out);
 
 /* As store_check, of one database file that no CURRENT names. */
 int check_database(const char *path, store_say_cb say, void *data);
+void check_keep_first(void *data, const char *line); /* a store_say_cb that puts the first damage into a struct buf */
 
 /* Each returns 0 also when it has found damage; an error means that it could not look. */
 int check_inodes(struct check *k);   /* check_tree.c: node: the tree, links, counters */

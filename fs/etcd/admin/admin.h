@@ -13,9 +13,6 @@ extern const struct rpc_method admin_probes[], admin_metrics[];
 /* Tells the other members at which URLs clients reach this one. QE_INVAL with a sentence. */
 int admin_advertise(struct api_server *server, struct buf *why);
 
-/* The header of a response, at the newest revision. */
-void admin_header(struct api_server *server, Etcdserverpb__ResponseHeader *out);
-
 /* Whether puts fail for the quota, or for the leader's disk. */
 bool admin_lacks_space(struct api_server *server);
 

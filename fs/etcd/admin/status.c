@@ -5,14 +5,6 @@
 
 enum { QUOTA_SLACK_MAX = 64 << 10 };
 
-void admin_header(struct api_server *server, Etcdserverpb__ResponseHeader *out)
-{
-    struct store_glance glance;
-
-    replica_glance(server->replica, &glance);
-    api_header(server, glance.rev, out);
-}
-
 /* A put that does not fit is refused, so the quota is seldom reached to the byte. */
 bool admin_lacks_space(struct api_server *server)
 {
@@ -101,7 +93,7 @@ static void alarms(struct rpc_call *call, const ProtobufCMessage *message)
         raised[response.n_alarms].memberid = server->member;
         raised[response.n_alarms++].alarm = type;
     }
-    admin_header(server, &header);
+    api_header_now(server, &header);
     response.header = &header;
     response.alarms = list;
     rpc_reply(call, &response.base);
@@ -114,7 +106,7 @@ static void defragment(struct rpc_call *call, const ProtobufCMessage *request)
     Etcdserverpb__ResponseHeader header;
 
     (void)request;
-    admin_header(rpc_server(call), &header);
+    api_header_now(rpc_server(call), &header);
     response.header = &header;
     rpc_reply(call, &response.base);
 }

@@ -14,8 +14,6 @@ extern const struct rpc_method login_methods[], show_methods[], manage_methods[]
 
 /* ---- show.c ---- */
 
-/* The header of a response of Auth. */
-void show_header(struct api_server *server, Etcdserverpb__ResponseHeader *out);
 /* `out` borrows from a grant that allows something. */
 void show_permission(const struct grant *grant, Etcdserverpb__Permission *out);
 /* The revision of the newest of the three files. */

@@ -19,6 +19,14 @@ void api_header(struct api_server *server, int64_t revision, Etcdserverpb__Respo
         replica_applied_term(server->replica); /* Patroni tells a member that lags by it */
 }
 
+void api_header_now(struct api_server *server, Etcdserverpb__ResponseHeader *out)
+{
+    struct store_glance glance;
+
+    replica_glance(server->replica, &glance);
+    api_header(server, glance.rev, out);
+}
+
 bool api_is_leaderless(struct api_server *server)
 {
     const int err = replica_writable(server->replica);

@@ -79,6 +79,8 @@ void api_note_no_space(struct api_server *server);
 
 /* The header of a response. Any thread. */
 void api_header(struct api_server *server, int64_t revision, Etcdserverpb__ResponseHeader *out);
+/* The same at the newest revision. */
+void api_header_now(struct api_server *server, Etcdserverpb__ResponseHeader *out);
 
 /* A job that takes too long for the loop. It stays at its address until `done`. */
 struct api_job {
