@@ -43,7 +43,7 @@ int aside_save_current(struct replica *r, const char *new_dir, const char *new_n
 
 int aside_save_replaced(struct replica *r, struct buf *why)
 {
-    char *old_dir = dir_join(r->dir.path, DIR_REPLACED);
+    char *old_dir = path_join(r->dir.path, DIR_REPLACED);
     bool has_diverged = false;
     int err = old_dir ? store_has_diverged(old_dir, r->dir.path, NULL, &has_diverged) : QE_NOMEM;
 

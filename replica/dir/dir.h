@@ -33,6 +33,7 @@
 
 #include "replica/replica.h"
 #include "store/base/buf.h"
+#include "store/base/paths.h"
 
 /* What to do about a damaged one, for the end of a sentence. Of several members none may come
  * back older than it was: the others refuse it. */
@@ -80,7 +81,6 @@ struct dir {
 int dir_make(const char *path, struct buf *why);      /* 0700, unless it exists; durable */
 int dir_init(struct dir *d, const char *path);        /* names only; QE_NOMEM */
 void dir_fini(struct dir *d);                         /* lets go of the lock */
-char *dir_join(const char *dir, const char *name);    /* a new string, or NULL */
 
 /* Makes DIR private (private.h), and takes DIR/lock, waiting up to wait_ms. QE_LOCKED with the other process in `why`. */
 int dir_lock(struct dir *d, int wait_ms, struct buf *why);

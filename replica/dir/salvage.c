@@ -261,7 +261,7 @@ int salvage_apply(void *data, struct store *s, struct buf *why)
 {
     const struct salvage *v = data;
     struct reading r = {.s = s, .raft = v->source->raft, .why = why};
-    char *copy = dir_join(v->into->path, DIR_OLD_LOG);
+    char *copy = path_join(v->into->path, DIR_OLD_LOG);
     bool is_reader = false;
     struct stat st;
     int err;

@@ -12,7 +12,7 @@
 
 static bool has(const struct dir *d, const char *name)
 {
-    char *path = dir_join(d->path, name);
+    char *path = path_join(d->path, name);
     const bool there = path && access(path, F_OK) == 0;
 
     free(path);
@@ -28,7 +28,7 @@ static int fail(const struct dir *d, const char *name, struct buf *why)
 /* A new name in a subdirectory is durable before the removal of the old one is. */
 static int move(const struct dir *d, const char *from, const char *to, struct buf *why)
 {
-    char *old_path = dir_join(d->path, from), *new_path = dir_join(d->path, to);
+    char *old_path = path_join(d->path, from), *new_path = path_join(d->path, to);
     const bool is_moved = old_path && new_path && !rename(old_path, new_path) &&
                           !(strchr(to, '/') && fds_sync_parent(new_path)) && !dir_sync(d->path);
     const int err = is_moved ? 0 : fail(d, from, why);
@@ -45,7 +45,7 @@ int successor_seal(const struct dir *d, struct buf *why)
 
 int successor_seal_keeping(const struct dir *d, struct buf *why)
 {
-    char *path = dir_join(d->path, DIR_REPLACED);
+    char *path = path_join(d->path, DIR_REPLACED);
     const int err = path ? dir_make(path, why) : QE_NOMEM;
 
     free(path);
@@ -60,7 +60,7 @@ bool successor_keeps_old(const struct dir *d)
 /* raft/ goes last, so that an interrupted call is repeated. */
 int successor_drop_old(const struct dir *d, struct buf *why)
 {
-    char *path = dir_join(d->path, DIR_REPLACED);
+    char *path = path_join(d->path, DIR_REPLACED);
     struct dir old = {.lock_fd = -1};
     int err = path ? dir_init(&old, path) : QE_NOMEM;
 
@@ -119,7 +119,7 @@ static int move_up(const struct dir *d, DIR *list, struct buf *why)
 
 static int empty_out(const struct dir *d, struct buf *why)
 {
-    char *path = dir_join(d->path, DIR_NEXT_MOVING);
+    char *path = path_join(d->path, DIR_NEXT_MOVING);
     DIR *list = path ? opendir(path) : NULL;
     int err = list ? move_up(d, list, why) : fail(d, DIR_NEXT_MOVING, why);
 

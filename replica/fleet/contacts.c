@@ -40,7 +40,7 @@ void contacts_read(struct contacts *c, const char *dir)
 
 void contacts_write(struct contacts *c, const char *dir)
 {
-    char *path = c->changed ? dir_join(dir, DIR_PARENT) : NULL;
+    char *path = c->changed ? path_join(dir, DIR_PARENT) : NULL;
     const int fd = path ? open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600) : -1;
     bool failed = c->changed && fd < 0;
 

@@ -2,6 +2,7 @@
 #ifndef QFS_REPLICA_TOKENS_RULES_H
 #define QFS_REPLICA_TOKENS_RULES_H
 
+#include "store/base/paths.h"
 #include "store/store.h"
 
 enum {
@@ -78,7 +79,6 @@ const char *token_right_word(enum token_right right); /* in the file */
 bool token_name_ok(const char *name);
 /* Whether it is "a/b", without an empty name, "." or "..". */
 bool token_path_is_plain(const char *path);
-bool token_path_is_within(const char *path, const char *top);
 /* Appends a path as people write it in plain form, with `name` for %h unless that is NULL. The root
  * is "". Returns NULL, or what is wrong with it. */
 const char *token_path_take(const char *text, const char *name, struct buf *out);

@@ -33,7 +33,7 @@ int __wrap_view_find(struct store_reader *reader, int64_t rev, const char *path,
                      struct buf *steps, struct store_attr *out)
 {
     (void)reader, (void)rev, (void)steps, (void)out;
-    invariant(token_path_is_within(path, "a/b") && !strstr(path, "/../") && !strstr(path, "//"));
+    invariant(path_is_within(path, "a/b") && !strstr(path, "/../") && !strstr(path, "//"));
     return QE_NOENT;
 }
 
@@ -127,9 +127,9 @@ static void take_answer(struct buf *why)
     for (int round = 0; round < 2; round++, c.has_listing = true)
         (void)token_caller_ask(&c, 0, &l, ignore, NULL, &news, why);
     for (size_t i = 0; i < l.n; i++)
-        invariant(l.list[i].is_way ? token_path_is_within(allowed, l.list[i].path)
+        invariant(l.list[i].is_way ? path_is_within(allowed, l.list[i].path)
                                    : token_path_is_plain(l.list[i].path) &&
-                                         token_path_is_within(l.list[i].path, allowed));
+                                         path_is_within(l.list[i].path, allowed));
     if (path_listing_add(&l, &(struct path_entry){.path = allowed, .mode = S_IFREG, .size = 3}))
         (void)token_caller_get(&c, &l, l.n - 1, &end, why);
     path_listing_fini(&l);

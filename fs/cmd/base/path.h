@@ -6,9 +6,8 @@
 #include <sys/types.h>
 
 #include "fs/cmd/base/client.h"
+#include "store/base/paths.h"
 
-/* Whether a path is `top` or below it. Every path is within "". */
-bool path_is_within(const char *path, const char *top);
 /* Whether a path says where it begins: with "/", "." or "..". */
 bool path_is_anchored(const char *path);
 /* "a/b" of "a" and "b". Either may be "". The caller frees it. */

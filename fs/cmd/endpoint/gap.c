@@ -143,7 +143,7 @@ static uint64_t checksum_at(struct subscription *s, int64_t rev, size_t *n_names
         const struct side_entry e = {.name = path, .listed = &tree.listing->list[i]};
         int64_t changed = 0;
 
-        if (token_path_is_within(path, scope.path) && !side_mod_revision(&e, &changed))
+        if (path_is_within(path, scope.path) && !side_mod_revision(&e, &changed))
             sum += XXH3_64bits_withSeed(path, strlen(path), (uint64_t)changed);
     }
     side_close(&tree);

@@ -54,7 +54,7 @@ void owner_warn_of_changes(struct comparison *k, struct side *before, const char
         const struct change *x = &k->changes.list[i];
 
         was = of_top;
-        if (x->kind == CHANGE_REMOVED || !token_path_is_within(x->path, top) ||
+        if (x->kind == CHANGE_REMOVED || !path_is_within(x->path, top) ||
             side_stat(k->new, x->path, &e, &is) ||
             (x->kind == CHANGE_CHANGED && side_stat(before, x->path, &e, &was)))
             continue;
