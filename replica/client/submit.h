@@ -131,7 +131,7 @@ bool forward_is_relaying(struct replica *r, int64_t now_ns); /* a reader's large
 void forward_up(struct replica *r, uint32_t member);    /* our connection to it can be used again */
 bool forward_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m); /* false: not ours */
 
-/* Submits and waits; for start and stop, never on the loop or the store thread. */
-int submit_wait(struct replica *r, const struct store_command *cmd, int64_t *rev, uint64_t *ino);
+/* Waits for a read barrier; for the start, never on the loop or the store thread. */
+int submit_await_barrier(struct replica *r);
 
 #endif
