@@ -3,6 +3,7 @@
 #ifndef QFS_FS_CMD_BASE_PATH_H
 #define QFS_FS_CMD_BASE_PATH_H
 
+#include <dirent.h>
 #include <sys/types.h>
 
 #include "fs/cmd/base/client.h"
@@ -10,6 +11,8 @@
 
 /* Whether a path says where it begins: with "/", "." or "..". */
 bool path_is_anchored(const char *path);
+/* A filter for scandir, which leaves out "." and "..". */
+int path_is_entry(const struct dirent *e);
 /* "a/b" of "a" and "b". Either may be "". The caller frees it. */
 char *path_concat(const char *dir, const char *name);
 /* The absolute path, by its text alone. NULL: errno says why not. */
