@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "replica/member.h"
-#include "replica/net/peer.h"
 
 void member_message(struct replica *r, uint32_t from, const Qfs__PeerMessage *m, const uint8_t *payload, size_t len)
 {

@@ -1,6 +1,5 @@
 #include "replica/apply/scrub.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 #include "replica/dir/segment.h"

@@ -4,7 +4,6 @@
 
 #include "replica/member.h"
 #include "store/base/clock.h"
-#include "store/base/log.h"
 
 void transfer_init(struct replica *r)
 {

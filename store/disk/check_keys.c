@@ -2,7 +2,6 @@
  * lead to its rows. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "store/disk/check.h"
 #include "store/state/keys/kv.h"

@@ -11,8 +11,6 @@
  * nothing, and readers refuse revisions below `compacted` before the first row goes. */
 #include "store/disk/compact.h"
 
-#include <string.h>
-
 #include "store/base/clock.h"
 #include "store/base/failpoint.h"
 #include "store/state/keys/kv.h"

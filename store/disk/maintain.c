@@ -5,7 +5,6 @@
  * next commit starts the WAL over; PASSIVE beside busy readers almost never gets that far and
  * the WAL only grows. */
 #include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -6,7 +6,6 @@
  * A session has one at a time: the next STAGE 0 forgets it, and so does the end of the session. Parts are decoded one by one, twice: for
  * their conditions, for their operations. So applying needs memory for the largest part only, whatever the transaction's size; the time
  * is that of the operations, and the store thread does nothing else meanwhile. */
-#include <string.h>
 
 #include "store/state/allowance.h"
 

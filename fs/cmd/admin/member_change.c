@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "fs/cmd/admin/members.h"
 #include "fs/cmd/admin/readers.h"

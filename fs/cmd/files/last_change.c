@@ -1,11 +1,9 @@
 #include "fs/cmd/files/last_change.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
-#include "fs/cmd/base/path.h"
 #include "fs/cmd/endpoint/endpoint.h"
 #include "fs/cmd/endpoint/revision.h"
 #include "fs/cmd/files/history.h"

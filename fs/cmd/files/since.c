@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "fs/cmd/base/path.h"
 #include "fs/cmd/endpoint/events.h"
 #include "fs/cmd/endpoint/revision.h"
 #include "fs/cmd/files/spare.h"

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "fs/cmd/base/path.h"
-#include "store/store.h"
 
 static int has_lease(struct comparison *k, struct side *s, const char *path, bool *leased,
                      bool *is_closed)

@@ -1,7 +1,5 @@
 /* Walks through both sides in the order of their keys, and mends what differs. Only keys with a
  * lease stay in memory: leased.c sees to the order of their creation. */
-#include <stdlib.h>
-#include <string.h>
 
 #include "fs/common/progress.h"
 #include "fs/cmd/migrate/migrate_parts.h"

@@ -1,7 +1,6 @@
 /* What clients may take of the member: descriptors, memory and time. When a limit is reached, a
  * connection that has taken little still gets a little. So one client cannot lock the others out.
  */
-#include <stdlib.h>
 #include <sys/resource.h>
 #include <utlist.h>
 

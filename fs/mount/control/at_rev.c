@@ -1,7 +1,5 @@
 #include "fs/mount/control/at_rev.h"
 
-#include <assert.h>
-
 void at_rev_wait(fuse_req_t req, enum at_kind kind, int64_t value, pending_settle_cb settle, void *data)
 {
     struct fs *fs = fs_of(req);

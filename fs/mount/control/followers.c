@@ -1,6 +1,5 @@
 /* The file .quorum/followers. A write is the report of one follower on this machine. A read is a
  * status poll that collects the reports of all machines (readers.c). */
-#include <stdlib.h>
 #include <string.h>
 
 #include "fs/mount/control/tree.h"

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/mount/control/today.h"
 #include "fs/mount/control/tree.h"
 #include "fs/mount/file/inode.h"
 #include "fs/mount/wait/work.h"

@@ -1,7 +1,5 @@
 #include "fs/mount/file/dropped.h"
 
-#include <string.h>
-
 #include "fs/mount/host/proc.h"
 
 enum { GONE_DEPTH_MAX = 64, POSITION_LAST = (1 << 20) - 1 /* behind all changes of a revision */ };

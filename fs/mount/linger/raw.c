@@ -1,8 +1,6 @@
 #include "fs/mount/linger/raw.h"
 
-#include <errno.h>
 #include <poll.h>
-#include <string.h>
 #include <sys/uio.h>
 #include <unistd.h>
 

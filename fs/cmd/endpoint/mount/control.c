@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/cmd/base/path.h"
 #include "fs/cmd/endpoint/endpoint_internal.h"
 
 const char *mount_control(const struct client *c)
