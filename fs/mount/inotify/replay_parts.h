@@ -149,9 +149,8 @@ struct replay_own {
 /* A name of which the kernel has told, with the revision of the last local operation on it. */
 struct replay_local {
     int64_t rev;
-    size_t key_len; /* directory and name */
     UT_hash_handle hh;
-    char key[];
+    char key[]; /* directory and name */
 };
 
 /* A file with commits that are to get IN_MODIFY and IN_CLOSE_WRITE. They are told together, when its

@@ -56,7 +56,6 @@ struct txn_node {
     uint64_t ino;              /* key */
     bool fresh;                /* made in this transaction: the picture does not have it */
     bool dead;                 /* removed in this transaction */
-    bool moved;                /* renamed in this transaction */
     bool content_op;           /* txn->ops has an operation that will carry its content */
     bool attr_op;              /* txn->n_counted includes an operation for its attributes */
     struct store_attr attr;    /* as tree/ shows them */
