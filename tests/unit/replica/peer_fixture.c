@@ -68,7 +68,6 @@ static void hook_guest(void *data, struct peer_guest *g, const Qfs__PeerMessage 
 
     n->n_guest++;
     assert_int_equal(peer_guest_send(g, m, payload, len), 0);
-    peer_guest_close(g);
 }
 
 static void hook_guest_gone(void *data, struct peer_guest *g)
