@@ -6,8 +6,6 @@
 
 #include "fs/mount/file/inode.h"
 
-struct pages;
-
 int pages_open(struct fs *fs);   /* before replica starts; 0 or QE_NOMEM */
 void pages_close(struct fs *fs); /* when replica has stopped */
 /* The store thread: something was committed. */
