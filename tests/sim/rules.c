@@ -659,9 +659,9 @@ static uint64_t marker_for_copy_at(uint64_t applied)
     return guard_snapshot_index(m->guard);
 }
 
-static bool a_new_copy_gets_the_last_marker(void)
+static bool a_new_copy_gets_the_first_marker(void)
 {
-    return marker_for_copy_at(9) == 9;
+    return marker_for_copy_at(9) == 5;
 }
 
 static bool an_old_copy_gets_the_first_marker(void)
@@ -1034,7 +1034,7 @@ static const struct {
     {"entries_follow_an_earlier_marker", 0, entries_follow_an_earlier_marker},
     {"markers_keep_the_last_entry_of_a_follower", 0, markers_keep_the_last_entry_of_a_follower},
     {"only_a_new_term_outdates_a_fetch", 0, only_a_new_term_outdates_a_fetch},
-    {"a_new_copy_gets_the_last_marker", 0, a_new_copy_gets_the_last_marker},
+    {"a_new_copy_gets_the_first_marker", 0, a_new_copy_gets_the_first_marker},
     {"an_old_copy_gets_the_first_marker", 0, an_old_copy_gets_the_first_marker},
     {"entries_below_the_marker_are_known", GUARD_TRIM, entries_below_the_marker_are_known},
     {"who_is_full_takes_no_entries", GUARD_FULL, who_is_full_takes_no_entries},

@@ -166,7 +166,9 @@ static void check_view(fuse_ino_t root, const char *name)
     assert_string_equal(control__row_of_view(fs_view_of(root))->name, name);
     assert_non_null(view);
     assert_true(view->refusal > 0);
-    assert_true(view->lookup && view->getattr && view->open && view->opendir && view->readdir);
+    assert_true(view->lookup && view->getattr && view->open);
+    if (S_ISDIR(control__row_of_view(fs_view_of(root))->mode))
+        assert_true(view->opendir && view->readdir);
     assert_true(!view->read == !view->release);
 }
 
