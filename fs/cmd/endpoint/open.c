@@ -148,13 +148,6 @@ int endpoint_find_member(struct client *c)
     return client_fail(c, "%s: %s", path, client_strerror(errno));
 }
 
-int endpoint_check_release(struct client *c)
-{
-    int64_t level;
-
-    return endpoint_read(c, "status") ? endpoint_status(c, "level", &level) : 0;
-}
-
 int endpoint_open_member(struct client *c)
 {
     const int status = endpoint_find_member(c);

@@ -15,10 +15,8 @@ int endpoint_open(struct client *c, const char *path, bool follow, const char **
 int endpoint_open_through_links(struct client *c, const char **path, const char **out);
 /* For a command that takes no token. --mount may name a data directory. */
 int endpoint_open_member(struct client *c);
-/* The two halves of that. The first does not wait for a mount whose daemon is away. The second
- * fails for a daemon before 0.10.0, or below the level that is served, as endpoint_status does. */
+/* That without endpoint_check_release, so it does not wait for a mount whose daemon is away. */
 int endpoint_find_member(struct client *c);
-int endpoint_check_release(struct client *c);
 /* For a command about the whole cluster that takes a token too. */
 int endpoint_open_cluster(struct client *c);
 /* Opens a data directory, or else takes `path` for a mount point. The member is not asked. */
