@@ -28,7 +28,7 @@ check() {
     [[ $program != *' '* ]] || program="\"$program\""
     grep -qF "ExecStart=$program mount " "$at/$unit" || { grep ExecStart= "$at/$unit"; echo "this is not $program"; exit 1; }
     grep -qF "ExecStart=$program follow " "$at/${unit/@/-follow@}" || { echo "the unit of follow does not start $program"; exit 1; }
-    grep -qF "ExecStart=$program init " "$at/${unit/@/-join@}" || { echo "the unit that joins does not start $program"; exit 1; }
+    grep -qF "ExecStart=$program join " "$at/${unit/@/-join@}" || { echo "the unit that joins does not start $program"; exit 1; }
     grep -qF "ExecStart=$program status " "$at/${unit/@/-wait@}" || { echo "the unit that waits does not start $program"; exit 1; }
     grep -qF "ExecStart=$program protect " "$at/${unit/@/-protect@}" || { echo "the unit that protects does not start $program"; exit 1; }
     cmp "$at/$unit" "$at/share/doc/quorumfs/examples/systemd/quorumfs@.service"
