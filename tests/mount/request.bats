@@ -97,6 +97,14 @@ PY
     same "the file" "$(stat -c %u:%g shared/app/f) $(<shared/app/f)" '1234:1234 1'
 }
 
+@test "put in a user namespace writes the file of a group that is not mapped there" {
+    local inside=(setpriv --reuid 1234 --regid 1234 --groups 77 unshare -r)
+    "${inside[@]}" true || skip "ordinary users get no user namespace here"
+    install -m 660 -g 77 /dev/null key
+    by "${inside[@]}" --do put key v
+    same "the file" "$(stat -c '%a %u:%g' key) $(<key)" '660 0:77 v'
+}
+
 @test "a read-only bind mount refuses a change, and a writable one takes it" {
     mkdir app "$S/bound"
     unshare -m bash -ec 'mount --bind app "$1" && "$0" put "$1/f" 1
