@@ -21,6 +21,7 @@ advises() {
     mkdir "$MNT"/{conf,up} && echo v >"$MNT/conf/f"
 
     advises 'member add' invite
+    advises 'member add' invite "$MNT"
     advises 'member add' invite "$MNT" --for 5m -o member.token
     advises 'member add --reader' invite "$MNT" --write up --reader
     advises "$create" invite "$MNT" --for 1d --name web --only conf --write up
@@ -54,7 +55,7 @@ advises() {
 
     quorumfs backup "$MNT" b.db
     advises 'restore BACKUP DIR' init restored --from b.db
-    absent restored
+    fails_with 'did not finish' quorumfs mount restored other
     quorumfs restore b.db restored
 
     ends_with 2 'write the whole name, --ttl or --token-file' quorumfs announce --t=5 up/a v -- true

@@ -1,6 +1,7 @@
 #include "fs/cmd/cli/old_names.h"
 
 #include <string.h>
+#include <sys/stat.h>
 
 #include "replica/replica.h"
 
@@ -46,6 +47,20 @@ static bool fits(const struct old_name *old, char *const *args)
            (!old->option || has_option(args + 1, old->option));
 }
 
+/* The next line of a script may be a mount, which would create an empty cluster in DIR. */
+static void mark_unfinished(const char *dir, bool restores)
+{
+    struct buf ignored = {0};
+
+    if (restores) {
+        (void)mkdir(dir, S_IRWXU);
+        (void)replica_mark_restore(dir, true, &ignored);
+    } else {
+        replica_join_failed(dir);
+    }
+    buf_fini(&ignored);
+}
+
 void old_names_explain(struct client *c, char *const *args)
 {
     const struct old_name *old = old_names;
@@ -57,7 +72,6 @@ void old_names_explain(struct client *c, char *const *args)
     buf_clear(c->why);
     client_explain(c, "\"%s%s%s\" is an old name: use quorumfs %s", old->command,
                    old->option ? " " : "", old->option ? old->option : "", old->today);
-    /* The next line of a script may be a mount, which would create an empty cluster in DIR. */
-    if (!strncmp(old->today, "join ", strlen("join ")) && c->words[0])
-        replica_join_failed(c->words[0]);
+    if (!strcmp(old->command, "init") && c->words[0])
+        mark_unfinished(c->words[0], !strcmp(old->option, "--from"));
 }
