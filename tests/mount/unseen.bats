@@ -8,8 +8,8 @@ setup_file() {
     # The wrapper is what the harness starts; its only child is the daemon.
     printf '#!/bin/sh\nexec unshare --pid --fork --kill-child "%s" "$@"\n' "$QUORUMFS" >"$QFS_ROOT/contained"
     chmod 755 "$QFS_ROOT/contained"
-    QUORUMFS=$QFS_ROOT/contained
-    export QUORUMFS
+    PROGRAM=$QUORUMFS QUORUMFS=$QFS_ROOT/contained
+    export PROGRAM QUORUMFS
     allow_log 'in another pid namespace'
     daemon_start
 }
@@ -55,4 +55,18 @@ teardown() { leave_test; }
     put f v
     expect_log 'in another pid namespace'
     grep -q 'pid: host' "$MNT/.quorum/health"
+}
+
+@test "commands of a root without capabilities have only the rights of its uid" {
+    local bare=(setpriv --bounding-set -all --inh-caps -all "$PROGRAM")
+    install -d -o 1234 theirs
+    install -m 600 -o 1234 /dev/null theirs/secret
+    "$PROGRAM" put theirs/secret hunter2
+    fails_with denied "${bare[@]}" get -r theirs
+    fails_with denied "${bare[@]}" put theirs/secret v
+    fails_with denied "${bare[@]}" rm -r theirs
+    "${bare[@]}" put own v
+    same "what root reads" "$("$PROGRAM" get -r theirs)" "${T##*/}/theirs/secret hunter2"
+    "$PROGRAM" publish theirs copy --owner 77:77
+    same "the copy's owner" "$(stat -c %u copy/secret)" 77
 }
