@@ -105,6 +105,28 @@ PY
     same "the file" "$(stat -c '%a %u:%g' key) $(<key)" '660 0:77 v'
 }
 
+@test "a relative path that cannot be resolved in the tree does not begin at its root" {
+    mkdir -p here/{gone,"$t"} "$S/gone"
+    echo 1 >key && chmod 666 key && chmod 700 "here/$t"
+    cd here
+    ends_with 1 'denied' by "${user[@]}" --do get "$t/key" --mount "$MNT"
+    ends_with 1 'denied' by "${user[@]}" --do put "$t/key" 2 --mount "$MNT"
+    cd gone && rmdir ../gone
+    ends_with 1 'No such file' by --do rm "$t/key" --mount "$MNT"
+    cd "$S/gone" && rmdir ../gone
+    same "from a removed local directory" "$(by --do get "$t/key" --mount "$MNT")" 1
+}
+
+@test "a dry run succeeds while another process writes in DEST" {
+    local n=0 writer
+    install -d -o 1234 app && install -o 1234 /dev/null app/busy && echo 1 >"$S/src/f"
+    while [ ! -e "$S/stop" ]; do setsid -w sh -c 'date +%N >app/busy'; done 3>&- &
+    writer=$!
+    while ((n < 20)) && by --do publish -n "$S/src" app; do n=$((n + 1)); done
+    touch "$S/stop" && wait "$writer"
+    same "the dry runs" "$n" 20
+}
+
 @test "a read-only bind mount refuses a change, and a writable one takes it" {
     mkdir app "$S/bound"
     unshare -m bash -ec 'mount --bind app "$1" && "$0" put "$1/f" 1

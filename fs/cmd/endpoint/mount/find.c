@@ -1,7 +1,9 @@
 /* Finds the mount that a command is about. */
 #include <errno.h>
+#include <linux/magic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "fs/cmd/base/path.h"
@@ -104,6 +106,20 @@ static const char *suggest_key(struct client *c, const char *path)
     return client_format(c, "; did you mean \"%s\"?", key);
 }
 
+/* Whether the working directory is known to be in no tree. One that was removed has no path. It
+ * leaves errno as it is. */
+static bool works_outside(struct client *c)
+{
+    const int error = errno;
+    const char *here = path_absolute(c, ".");
+    struct statfs fs;
+    const bool is_outside =
+        here ? !trees_mount_of(c, here) : !statfs(".", &fs) && fs.f_type != FUSE_SUPER_MAGIC;
+
+    errno = error;
+    return is_outside;
+}
+
 int mount_open_path(struct client *c, const char *path, bool follow, const char **out)
 {
     const char *absolute, *mount;
@@ -117,7 +133,7 @@ int mount_open_path(struct client *c, const char *path, bool follow, const char 
     mount = absolute ? trees_locate(c, absolute, out) : NULL;
     if (mount && c->endpoint && !trees_are_same(c, mount, endpoint_name(c)))
         mount = NULL;
-    if (!mount && !path_is_anchored(path)) {
+    if (!mount && !path_is_anchored(path) && (absolute || works_outside(c))) {
         status = c->endpoint ? 0 : find_default(c);
         if (status)
             return status;
