@@ -153,6 +153,19 @@ is_whole_or_absent() { [ ! -e "$MNT/app" ] || diff -r "$S/src" "$MNT/app"; }
     is_whole_or_absent
 }
 
+# By then the caller's lock may have passed on, and the next holder may have written.
+# bats test_tags=slow
+@test "a change that has timed out is not sent again" {
+    allow_log 'timed out|committed changes do not reach the database'
+    QUORUMFS_TIMEOUT=2s holding change.done
+    wait_until 60 quorumfs put "$MNT/f" 1
+    touch hold
+    ASAN_OPTIONS=$ASAN_OPTIONS:detect_leaks=0 within 60 strace -o calls -s 200 -e trace=write \
+        "$QUORUMFS" put "$MNT/f" the-new-value || true
+    rm hold
+    same "the requests with the value" "$(grep -c the-new-value calls)" 1
+}
+
 # bats test_tags=slow
 @test "a daemon of 0.10.0 is to be restarted, and then serves its own commands and ours" {
     local old
