@@ -118,7 +118,7 @@ for i in range(int(sys.argv[2])):
     local i
     mkdir "$D"
     for i in {0..599}; do echo $((i / 2)) | dd of="$D/f" status=none; done
-    quorumfs token create "$T" --history "$T" -o token --mount "$M1" 2>/dev/null
+    quorumfs token create "$T" --history "$T" --since 0 -o token --mount "$M1" 2>/dev/null
     takes_at_most 1500 quorumfs log --saves --json "$D/f"
     same saves "$(json '"unchanged" in j' <"$OUT" | sort | uniq -c | xargs)" '300 False 300 True'
     cmp <(json 'j["revision"], "unchanged" in j' <"$OUT") \
