@@ -17,7 +17,7 @@ teardown() { leave_token_test; }
     head -c 700000 /dev/urandom >"$M1/$T/nginx/large" && ln -s conf "$M1/$T/nginx/link"
     mkdir "$M1/$T/hosts/$T" && echo mine >"$M1/$T/hosts/$T/key" && chmod 600 "$M1/$T/hosts/$T/key"
     make_token --read "$T/nginx" --read "/$T/hosts/%h/"
-    same file "$(tail -n +2 "$file" | xargs) $(stat -c %a "$file" "${file%/*}" | xargs)" \
+    same file "$(sed '1d; /^#!/d' "$file" | xargs) $(stat -c %a "$file" "${file%/*}" | xargs)" \
         "read $T/nginx read $T/hosts/$T 600 700"
     { printf '\xef\xbb\xbf# for qfp1\r\n\r\n' && fold -w 40 line | sed 's/.*/  & \r/'; } >saved
     start_stranger follow "$T" live --token-file saved --check '! grep typo nginx/conf'
@@ -133,6 +133,17 @@ teardown() { leave_token_test; }
     same 'mode and owner' "$(stat -c '%a %u' "$M2/$T/up")" '750 1234'
     kill "$job"
     wait_until 60 test ! -e "$M1/$T/up"
+}
+
+# Each close is delayed, so the signal comes before COMMAND has started.
+@test "announce removes its file if it is stopped just after making it" {
+    make_token --announce "$T/up"
+    ASAN_OPTIONS=$ASAN_OPTIONS:detect_leaks=0 strace -D -o /dev/null -e inject=close:delay_exit=100ms \
+        "$QUORUMFS" announce "$T/up" new --ttl 1h --token-file line -- tail -f /dev/null 3>&- &
+    jobs+=("$!")
+    wait_until 60 test -e "$M1/$T/up"
+    kill "${jobs[0]}"
+    wait_until 20 test ! -e "$M1/$T/up"
 }
 
 @test "announce keeps a file while its command runs, and only where its token may write" {
