@@ -35,7 +35,7 @@ MASKS = [
     r"\d{4}-\d\d-\d\d[T ]\d\d:[\d:.+]+",  # a time
     r"\d{8}T\d{6}Z-r\d+",  # in the name of a backup
     r"\[\d+\]|\b(?:pid|process|term|index) [\d-]+",
-    r"\bttl-\w{6}\b",  # the lease of put --ttl
+    r"\bttl-0-\w{16}\b",  # the lease of put --ttl
     r"(?<=3600s  )3\d{3}s",  # what is left of that lease
     r"the other side closed the connection|Connection reset by peer|the connection has broken",
     r"\d+(?= f\.{4} )",  # a pid that fuser lists
