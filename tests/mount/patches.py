@@ -4,11 +4,14 @@ that a diff finds hard to say."""
 
 import os
 import random
+import subprocess
 import sys
 from pathlib import Path
 
 NAMES = [b"plain", b"a b", b"-dash", b'quo"te', b"back\\slash", b"tab\t", b"new\nline", b"\xff\xfe"]
 NAMES += ["é".encode(), b"end ", b"#hash", b"a b/c"]
+if not subprocess.check_output(["patch", "--version"]).startswith(b"GNU patch 2.7"):
+    NAMES.remove(b"new\nline")  # later ones make no such file
 LINES = [
     b"",
     b" ",
