@@ -55,7 +55,7 @@ typedef int (*child_keep_cb)(struct child *child, void *data);
 
 /* Call it before making what only the keeper can give back. A signal that would end this process
  * then waits for child_run, which passes it on to COMMAND. */
-void child_hold_signals(void);
+void child_hold_signals(struct client *c);
 /* Runs c->run, and returns its exit status. If it dies of a signal, so does this process. The
  * descriptors `held` may be -1. They are closed here, and stay open in the keeper and in COMMAND.
  */
