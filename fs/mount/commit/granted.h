@@ -2,8 +2,7 @@
  *
  * The kernel computes the offset of an append from the size that it has, and does not ask first.
  * For RWF_APPEND that offset is all that the daemon gets. So the kernel must have the right size
- * before the holder goes on. It must also drop a mapped page that it has read while its size was
- * old (file/mirror.h). FUSE loop only. */
+ * before the holder goes on. FUSE loop only. */
 #ifndef QFS_FS_GRANTED_H
 #define QFS_FS_GRANTED_H
 

@@ -15,7 +15,6 @@
 #include "fs/mount/file/holder.h"
 #include "fs/mount/file/kept.h"
 #include "fs/mount/file/noted.h"
-#include "fs/mount/file/mirror.h"
 #include "fs/mount/file/size.h"
 #include "fs/mount/host/drops.h"
 #include "fs/mount/host/kernel.h"
@@ -211,12 +210,13 @@ static void committed(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint6
 }
 
 /* Sometimes there is something to commit. That is a command which needs room on the disk. */
-void locked_commit(struct handle *h, commit_then_cb done, void *data)
+void locked_commit_edits(struct handle *h, bool closes, commit_then_cb done, void *data)
 {
     const struct store_op op = {
         .kind = STORE_OP_SETATTR, .ino = STORE_ROOT_INO, .valid = STORE_ATTR_MODE, .mode = 0755};
     struct commit *c;
 
+    (void)closes;
     if (world.healed || world_chance(700)) {
         done(h->fs, data, 0);
         return;
@@ -256,12 +256,6 @@ void kept_take_attributes(struct fs *fs, uint64_t node)
 void kernel_drop_attributes(struct fs *fs, fuse_ino_t node)
 {
     (void)fs, (void)node;
-}
-
-bool mirror_expects_zeros(const struct inode *in)
-{
-    (void)in;
-    return false; /* no program here maps a file */
 }
 
 /* ---- What only files with a content need ---- */

@@ -200,7 +200,7 @@ struct handle *open_name(const char *name, pid_t tid, int flags)
 
 void write_at(struct handle *h, off_t off, const char *text)
 {
-    assert_int_equal(draft_write(h, text, strlen(text), off, false), 0);
+    assert_int_equal(draft_write(h, text, strlen(text), off), 0);
 }
 
 void expect_read(struct handle *h, off_t off, size_t size, const char *text)

@@ -81,7 +81,7 @@ static void a_file_that_its_maker_could_not_have_opened_stays_as_it_is(void **st
     assert_int_equal(kit_put(kit, ROOT, "f", "theirs"), 0); /* another user's, 0644 */
     assert_int_equal(fsync_now(h), EACCES);
     expect_content("f", "theirs");
-    assert_int_equal(draft_write(h, "again", 5, 0, false), QE_ACCES);
+    assert_int_equal(draft_write(h, "again", 5, 0), QE_ACCES);
     assert_int_equal(draft_truncate(h, 0), 0);
     write_at(h, 0, "again");
     assert_int_equal(fsync_now(h), EACCES);
@@ -283,7 +283,7 @@ static void a_write_that_would_not_fit_fails_at_once(void **state)
     assert_int_equal(kit_put(kit, ROOT, "f", "old"), 0);
     store_glance(kit->s, &g);
     h = open_name("f", MAKER, O_WRONLY);
-    assert_int_equal(draft_write(h, "x", 1, g.max_value, false), QE_FBIG);
+    assert_int_equal(draft_write(h, "x", 1, g.max_value), QE_FBIG);
     assert_int_equal(draft_truncate(h, g.max_value + 1), QE_FBIG);
     assert_int_equal(fsync_now(h), 0);
     assert_int_equal(n_sent, 0);
