@@ -10,6 +10,7 @@
 enum {
     STORE_KEYS_LEVEL = 4,
     STORE_KEYS_2_LEVEL = 6,      /* the second edition of their rules: level.h */
+    STORE_WHOLE_RANGE_LEVEL = 8, /* a range is whole, or it is denied */
     STORE_KV_KEY_MAX = 16 << 10, /* bytes of a key */
     STORE_KV_DEPTH_MAX = 16,     /* transactions within each other, the outermost one counted */
     STORE_KV_STEPS_MAX = 65536,  /* of a command, in all branches */
@@ -112,10 +113,10 @@ struct store_kv_view {
     const struct store_user *user; /* who reads; NULL: all may be read */
     int64_t rows_left;             /* QE_2BIG when so many rows were looked at */
     bool with_values;              /* all values of the range will be asked for: see `value` */
-    bool names_only;      /* the user need not be able to read the files, as for a delete */
-    bool was_allowed;     /* the store has let a command show this, so there is no QE_ACCES */
-    bool is_history;      /* the client named the revision: today's permissions count, too */
-    struct buf *left_out; /* if it is empty, it gets the first key that is left out; may be NULL */
+    bool names_only;  /* the user need not be able to read the files, as for a delete */
+    bool was_allowed; /* the store has let a command show this, by the permissions of that time */
+    bool is_history;  /* the client named the revision: today's permissions count, too */
+    uint64_t *hidden; /* gets the file of a key that denies a range, or is left out; may be NULL */
     /* QE_2BIG when compares have read so many bytes of values; may be NULL. */
     int64_t *compare_bytes_left;
 };

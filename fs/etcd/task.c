@@ -79,6 +79,18 @@ void task_resume(struct task *task, int err, task_cb then)
     answered(task_request(task, then), err, 0, 0);
 }
 
+static void end_pause(struct api_timer *timer)
+{
+    answered(&API_OWNER(timer, struct task, pause)->request, 0, 0, 0);
+}
+
+void task_pause(struct task *task, int64_t ms, task_cb then)
+{
+    (void)task_request(task, then);
+    task->pause.fire = end_pause;
+    api_timer_start(task->server->loop, &task->pause, ms);
+}
+
 void task_await_newest(struct task *task, task_cb then)
 {
     task->err = 0;

@@ -22,6 +22,7 @@ struct task {
     struct task *prev, *next;
     struct replica_request request;
     struct api_mail mail;
+    struct api_timer pause;
     /* The rest is for its reads. */
     task_read_cb read;
     struct api_job job;
@@ -32,6 +33,7 @@ struct task {
 void *task_for_call(struct rpc_call *call, size_t size);
 /* Goes on with that result, in a later step of the loop. */
 void task_resume(struct task *task, int err, task_cb then);
+void task_pause(struct task *task, int64_t ms, task_cb then);
 /* The request for a function of replica.h. */
 struct replica_request *task_request(struct task *task, task_cb then);
 /* The same for one that the member answers at once as a rule, many in a row (api_loop_expect). */

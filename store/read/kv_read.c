@@ -63,7 +63,7 @@ static struct kv_scan scan_of(struct store_reader *r, struct store_kv_view *view
                             .counts_from = 0,
                             .with_values = view->with_values,
                             .was_allowed = view->was_allowed,
-                            .left_out = view->left_out,
+                            .hidden = view->hidden,
                             .compare_bytes_left = view->compare_bytes_left};
 }
 
@@ -274,6 +274,9 @@ int store_kv_event_for(struct store_reader *r, const struct store_user *user,
         return QE_ACCES;
     if ((now.sight == KV_UNREADABLE && e->now.lease) || (now.is_denied && was.sight == KV_SHOWN))
         return QE_PERM;
+    if (r->conn.level >= STORE_WHOLE_RANGE_LEVEL && was.sight == KV_SHOWN && e->now.seq &&
+        now.sight != KV_SHOWN)
+        return QE_PERM; /* the key is still there, so a deletion would be false */
     /* A put of a key that is hidden today is left out. Its deletion is told without the old value,
      * because the watcher may still have the key. */
     if (now.is_hidden_today || (was.sight != KV_SHOWN && now.sight != KV_SHOWN))

@@ -132,10 +132,25 @@ entries() { find . -mindepth 1 | wc -l; }
     keys compacted
 }
 
-@test "ranges and watches leave out what their user may not read, and the log says so once" {
+@test "a key that its user may not read denies a range, and the log says so once" {
     chmod 755 .
     keys unreadable
     same "lines in the log" "$(grep -c 'user 65534 may not read the key' "$MNT.log")" 1
+}
+
+@test "a directory that its user may not list denies a range and a delete, if it has keys" {
+    chmod 755 .
+    keys unlisted
+}
+
+@test "a watcher hears of a key when it becomes readable, and lists anew when it is hidden" {
+    chmod 755 .
+    keys watched_while_hidden
+}
+
+@test "the temporary files of sed -i and of editors fail no range" {
+    chmod 755 .
+    keys saved_by_root
 }
 
 @test "old revisions and old events have no value of a key that was closed since" {
@@ -143,7 +158,7 @@ entries() { find . -mindepth 1 | wc -l; }
     keys closed_since
 }
 
-@test "the answer to a Txn that writes leaves out the same keys" {
+@test "the answer to a Txn that writes leaves out an editor's file too" {
     chmod 755 .
     keys unreadable_in_txn
 }

@@ -272,36 +272,99 @@ def too_many_other_rows() -> None:
     expect("256M may be compared", os.path.exists("d/long"), False)
 
 
+def shell(command: str) -> None:
+    subprocess.run(command, shell=True, check=True, umask=0o22)
+
+
+def expect_denied(requests: dict[str, tuple[str, Message]]) -> None:
+    """All at once, since each may wait for a new key to go. The code and the text are etcd's."""
+    with as_nobody(), concurrent.futures.ThreadPoolExecutor(len(requests)) as pool:
+        answers = list(pool.map(lambda request: json.load(send(*request)), requests.values()))
+    for what, answer in zip(requests, answers):
+        expect(
+            what, (answer.get("code"), answer.get("error")), (7, "etcdserver: permission denied")
+        )
+
+
+def listed_by_nobody(**options: object) -> list[str]:
+    with as_nobody():
+        return [name_of(kv) for kv in call("kv/range", {**ALL, **options})["kvs"]]
+
+
 def unreadable() -> None:
-    """A watcher's events lead to what a range shows, whatever root does to the files."""
-    first = put(["conf"]) + 1
-    with as_nobody():
-        watch = Watch(prev_kv=True)
-    seen: list[tuple[int, str, str]] = []
+    put(["a", "b"])
+    shell("umask 77; echo secret >z")
+    hidden = revision(call("kv/range", ALL))
+    write = {"request_put": {"key": b64(PREFIX + "a"), "value": b64("new")}}
+    compare = {**ALL, "target": "VERSION", "result": "EQUAL", "version": 1}
+    os.chown("a", 65534, 65534)
+    os.chown(".", 65534, 65534)
+    before = revision(call("kv/range", ALL))
+    expect_denied(
+        {
+            "a range": ("kv/range", ALL),
+            "a count": ("kv/range", {**ALL, "count_only": True}),
+            "a page": ("kv/range", {**ALL, "limit": 1}),
+            "names": ("kv/range", {**ALL, "keys_only": True, "sort_order": "DESCEND"}),
+            "a get": ("kv/range", {"key": b64(PREFIX + "z")}),
+            "a compare": ("kv/txn", {"compare": [compare]}),
+            "a compare of a write": ("kv/txn", {"compare": [compare], "success": [write]}),
+            "a range of a write": ("kv/txn", {"success": [write, {"request_range": ALL}]}),
+            "old values": ("kv/deleterange", {**ALL, "prev_kv": True}),
+        }
+    )
+    expect("the revision", revision(call("kv/range", ALL)), before)
+    expect("the keys before it", listed_by_nobody(range_end=b64(PREFIX + "z")), ["a", "b"])
+    os.chmod("z", 0o644)
+    expect("all keys", listed_by_nobody(), ["a", "b", "z"])
+    expect_denied({"an old revision": ("kv/range", {**ALL, "revision": hidden})})
 
-    def after(command: str, events: list[str], names: list[str]) -> None:
-        subprocess.run(command + "; echo >mark; rm mark", shell=True, check=True, umask=0o22)
-        begin = len(seen)
-        while len(seen) == begin or seen[-1][1:] != ("DELETE", "mark"):
-            seen.extend(watch.events(1))
-        told = [f"{kind} {name}" for _, kind, name in seen[begin:] if name != "mark"]
-        expect(f"events of {command}", told, events)
+
+def unlisted() -> None:
+    put(["a"])
+    shell("mkdir -m 700 empty hidden; echo v >hidden/f; chown 65534 .")
+    expect_denied({"a range": ("kv/range", ALL), "a delete": ("kv/deleterange", ALL)})
+    shell("test -e a; rm hidden/f; chmod 600 a")
+    with as_nobody():
+        expect("deleted without being read", call("kv/deleterange", ALL)["deleted"], "1")
+
+
+def watched_while_hidden() -> None:
+    put(["conf"])
+    with as_nobody():
+        watch = Watch()
+    shell("(umask 77; echo secret >new); chmod 644 new")
+    shell("mkdir -m 700 dir; echo v >dir/f; chmod 755 dir")
+    expect("events", [event[1:] for event in watch.events(2)], [("PUT", "new"), ("PUT", "dir/f")])
+    for command in "t=$(mktemp -p .); echo v >$t; mv $t conf", "chmod 711 dir":
         with as_nobody():
-            listed = call("kv/range", ALL)
-        expect(f"keys after {command}", [name_of(kv) for kv in listed["kvs"]], names)
-        expect("their count", int(listed["count"]), len(names))
+            watch = Watch()
+        shell(command)
+        expect(f"{command} ends the watch", "compact_revision" in watch.next(), True)
 
-    after("(umask 77; echo secret >new)", [], ["conf"])
-    after("chmod 644 new", ["PUT new"], ["conf", "new"])
-    after("chmod 664 new; chown 1 new", [], ["conf", "new"])
-    after("chmod 600 new", ["DELETE new"], ["conf"])
-    after("mkdir -m 700 dir; echo v >dir/f", [], ["conf"])
-    after("chmod 755 dir", ["PUT dir/f"], ["conf", "dir/f"])
-    after("chmod 711 dir", ["DELETE dir/f"], ["conf"])
-    still_shown = [event for event in seen if event[1:] not in (("PUT", "new"), ("PUT", "dir/f"))]
-    with as_nobody():
-        expect("from the past", Watch(start_revision=first).events(len(still_shown)), still_shown)
-        expect("a get", send("kv/range", {"key": b64(PREFIX + "new")}).status, 403)
+
+def saved_by_root() -> None:
+    """As Patroni does, a user lists its private keys again and again, and writes."""
+    put(["config", "leader"])
+    shell("chown -R 65534 .; chmod 600 *")
+    shell("umask 77; : >sedAb12Cd; for f in .config.swp config~ '#config#'; do echo v >$f; done")
+    expect("beside open editors", listed_by_nobody(), ["config", "leader"])
+    first = revision(call("kv/range", ALL))
+    shell("sed -i s/v/w/ config")
+    for rev in range(first, revision(call("kv/range", ALL)) + 1):
+        expect(f"revision {rev} of sed -i", "config" in listed_by_nobody(revision=rev), True)
+    write = {"request_put": {"key": b64(PREFIX + "leader")}}
+    for steps in [{"request_range": ALL}], [{"request_range": ALL}, write]:
+        shell("umask 77; echo new >tmp.1")
+        connection = http.client.HTTPConnection(os.environ["ETCD"], timeout=100)
+        with as_nobody():
+            connection.request("POST", "/v3/kv/txn", json.dumps({"success": steps}))
+        call("kv/range", ALL)
+        os.chown("tmp.1", 65534, 65534)
+        os.rename("tmp.1", "config")
+        expect("the status during a save", connection.getresponse().status, 200)
+    shell("umask 77; echo v >sediments")
+    expect_denied({"a key that is named like sed's file": ("kv/range", ALL)})
 
 
 def closed_since() -> None:
@@ -314,30 +377,23 @@ def closed_since() -> None:
     script = "chmod 600 closed gone; chmod 700 d; rm gone; echo >last"
     subprocess.run(script, shell=True, check=True, umask=0o22)
     write = {"request_put": {"key": b64(PREFIX + "mine")}}
+    requests: dict[str, tuple[str, Message]] = {}
+    for name in "", "closed", "gone", "d/f":
+        get = {"key": b64(PREFIX + name), **old} if name else {**ALL, **old}
+        requests[f"a get of {name}"] = "kv/range", get
+        requests[f"a Txn with {name}"] = "kv/txn", {"success": [{"request_range": get}, write]}
+    expect_denied(requests)
+    expect("a denied Txn has written", os.path.exists("mine"), False)
     with as_nobody():
-        txn = call("kv/txn", {"success": [{"request_range": {**ALL, **old}}, write]})
-        for listed in call("kv/range", {**ALL, **old}), txn["responses"][0]["response_range"]:
-            expect("old keys", [name_of(kv) for kv in listed["kvs"]], ["first", "open"])
-        for name in "closed", "gone", "d/f":
-            get = {"key": b64(PREFIX + name), **old}
-            expect(f"a get of {name}", send("kv/range", get).status, 403)
-            steps = [{"request_range": get}, write]
-            found = call("kv/txn", {"success": steps})["responses"][0]["response_range"]
-            expect(f"a Txn with {name}", found.get("kvs"), None)
         watch = Watch(start_revision=first, prev_kv=True)
-    events: list[Message] = []
-    while not events or name_of(events[-1]["kv"]) != "mine":
-        events.extend(watch.next()["events"])
-    expect("a value is told", b64("pw\n") in json.dumps(events), False)
-    deleted = [name_of(event["kv"]) for event in events if event.get("type") == "DELETE"]
-    expect("what a watcher has to forget", deleted, ["closed", "gone", "d/f"])
+    told = watch.lines.read()
+    expect("a value is told", b64("pw\n").encode() in told, False)
+    expect("the watcher lists anew", b"compact_revision" in told, True)
 
 
 def unreadable_in_txn() -> None:
-    put(["a", "b"])
-    os.chmod("a", 0o600)
-    os.mkdir("hidden", 0o700)
-    put(["hidden/c"])
+    put(["#b#", "b"])
+    os.chmod("#b#", 0o600)
     os.chown(".", 65534, 65534)
     steps: list[Message] = [
         {"request_range": ALL},
@@ -350,7 +406,7 @@ def unreadable_in_txn() -> None:
     deletion = deletion["response_delete_range"]
     lists = before["response_range"]["kvs"], deletion["prev_kvs"], after["response_range"]["kvs"]
     expect("the keys", [list(map(name_of, kvs)) for kvs in lists], [["b"], ["b"], ["z"]])
-    expect("deleted", (deletion["deleted"], os.listdir("hidden")), ("2", ["c"]))
+    expect("deleted", (deletion["deleted"], os.listdir(".")), ("2", ["z"]))
 
 
 def unreadable_with_lease() -> None:

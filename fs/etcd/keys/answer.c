@@ -49,7 +49,7 @@ static struct store_kv_view view_at(struct txn_answer *a, int64_t rev, int64_t c
                                   .with_values = a->with_values,
                                   .names_only = a->names_only,
                                   .was_allowed = a->wrote,
-                                  .left_out = &a->left_out};
+                                  .hidden = &a->hidden};
 }
 
 /* The rows that are left count for the whole answer. */

@@ -20,7 +20,7 @@ struct txn_answer {
     int64_t base;       /* the revision before a write; 0: nothing was written */
     const struct store_user *user; /* who reads */
     struct encoder out;            /* the caller frees it */
-    struct buf left_out;           /* likewise: the first key that the user may not read */
+    uint64_t hidden;               /* as in store_kv_view */
     /* Its own. */
     struct store_kv_span span;
     bool wrote;

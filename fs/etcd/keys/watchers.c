@@ -126,7 +126,7 @@ int watcher_sees(struct watchers *all, const struct watcher *w, struct store_kv_
     *rows_left -= rows_of_rights(&w->user, e->now.key);
     err = store_kv_event_for(all->server->reader, &w->user, &w->range, e);
     if (err == QE_NOENT || err == QE_PERM)
-        keys_tell_left_out(all->server, w->user.uid, e->now.key);
+        keys_tell_hidden(all->server, w->user.uid, e->now.key);
     return !err && (e->now.seq ? w->no_puts : w->no_deletes) ? QE_NOENT : err;
 }
 

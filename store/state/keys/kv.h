@@ -134,7 +134,7 @@ struct kv_scan {
     int64_t counts_from;
     /* These four are as in store_kv_view. */
     bool with_values, was_allowed;
-    struct buf *left_out;
+    uint64_t *hidden;
     int64_t *compare_bytes_left;
     struct kv_row row; /* during a callback: that of its key */
 };
@@ -157,6 +157,7 @@ struct kv_command { /* a STORE_OP_KV under way */
     const struct store_user *user; /* NULL: root */
     int64_t rows_left;
     int64_t dirs_made;
+    uint64_t hidden; /* as in store_kv_view */
 };
 /* A scan of the keys as they are in the tables now. */
 struct kv_scan kv_command_scan(struct kv_command *c, unsigned want);

@@ -211,6 +211,8 @@ int op_kv(struct store *s, struct txn *t, const struct store_op *op, uint64_t *i
         groups[i] = le32_get((const uint8_t *)op->name2.data + 4 * i);
     err = run(&x);
     *ino = t->takes_rev;
+    if (err == QE_ACCES && s->st.level >= STORE_WHOLE_RANGE_LEVEL)
+        *ino = x.command.hidden;
     free(x.chosen);
     free(groups);
     return err;

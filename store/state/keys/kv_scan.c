@@ -5,6 +5,8 @@
  *
  * From level 6 on, the rows of deleted keys are in kv_gone, which only a scan of the past reads.
  * The index kv_milestone leads to an event near the position, so few are left to undo. */
+#include <string.h>
+
 #include "store/state/keys/kv.h"
 
 enum {
@@ -117,17 +119,53 @@ static int go_back(struct kv_scan *scan, struct store_bytes key, struct kv_row *
     return err;
 }
 
-/* From level 6 on a range leaves out what the user may not read. A key with a lease may be a
- * place in the queue of a lock, so leaving it out could give that lock two holders. */
-static int leave_out(struct kv_scan *scan, const struct store_range *range,
-                     const struct store_kv *kv, enum kv_sight sight)
+/* Whether the key is the file "#*#" that emacs keeps for as long as it edits, or "sed??????" of
+ * sed -i before it has a content. Other editors' files are no keys (kv_name.c). */
+static bool is_scratch_file(struct store_bytes key, const struct store_attr *file)
 {
-    if (!scan->was_allowed && (scan->guard.conn->level < STORE_KEYS_2_LEVEL ||
-                               range->end.len == 0 || (sight == KV_UNREADABLE && kv->lease)))
-        return QE_ACCES;
-    if (!scan->left_out || scan->left_out->len)
+    const char *end = (const char *)key.data + key.len, *name = end;
+    size_t len;
+
+    while (name > (const char *)key.data && name[-1] != '/')
+        name--;
+    len = (size_t)(end - name);
+    return (len > 2 && *name == '#' && end[-1] == '#') ||
+           (len == 9 && !memcmp(name, "sed", 3) && file->size == 0);
+}
+
+/* Judges a key that the user may not read: 0 leaves it out, and QE_ACCES denies the range.
+ *
+ * Levels 6 and 7 leave out nearly all, and later ones only scratch files. A key with a lease may be
+ * a place in the queue of a lock, so leaving it out could give that lock two holders. */
+static int judge_hidden(struct kv_scan *scan, const struct store_range *range,
+                        const struct store_kv *kv, enum kv_sight sight)
+{
+    const int level = scan->guard.conn->level;
+    struct store_attr file;
+    const int err = kv_file(scan->guard.conn, kv->seq, &file);
+    const bool is_whole = level >= STORE_WHOLE_RANGE_LEVEL;
+
+    if (err)
+        return err;
+    if (is_whole && range->end.len && sight == KV_UNREADABLE && !kv->lease &&
+        is_scratch_file(kv->key, &file))
         return 0;
-    return buf_append(scan->left_out, kv->key.data, kv->key.len);
+    if (scan->hidden && range->end.len)
+        *scan->hidden = file.ino;
+    if (is_whole)
+        return QE_ACCES;
+    if (scan->was_allowed)
+        return 0;
+    if (level < STORE_KEYS_2_LEVEL || range->end.len == 0)
+        return QE_ACCES;
+    return sight == KV_UNREADABLE && kv->lease ? QE_ACCES : 0;
+}
+
+/* Whether the command has checked the range, so that a hidden key is one that it has put itself. */
+static bool was_checked(const struct kv_scan *scan)
+{
+    return scan->was_allowed && !scan->guard.is_history &&
+           scan->guard.conn->level >= STORE_WHOLE_RANGE_LEVEL;
 }
 
 static int scan_row(struct kv_scan *scan, const struct store_range *range, sqlite3_stmt *q,
@@ -145,8 +183,12 @@ static int scan_row(struct kv_scan *scan, const struct store_range *range, sqlit
         return err;
     err = kv_guard_key(&scan->guard, row.seq, scan->want, &sight);
     kv = kv_shown(col_b(q, 0), &row);
-    if (!err && sight != KV_SHOWN)
-        return leave_out(scan, range, &kv, sight);
+    if (!err && sight != KV_SHOWN) {
+        err = judge_hidden(scan, range, &kv, sight);
+        if (err != QE_ACCES || !was_checked(scan))
+            return err;
+        err = 0;
+    }
     if (!err && scan->with_values && is_newest)
         kv.value = joined_value(q);
     scan->row = row;
@@ -226,8 +268,10 @@ int kv_scan(struct kv_scan *scan, const struct store_range *range, struct store_
         (range->end.len == 0 || c->level < STORE_KEYS_2_LEVEL))
         scan->guard.user = NULL; /* nothing is left out there */
     err = kv_guard_range(&scan->guard, range);
-    if (err)
-        return err == QE_ACCES && scan->was_allowed ? 0 : err;
+    if (err == QE_ACCES && scan->was_allowed && c->level < STORE_WHOLE_RANGE_LEVEL)
+        return 0;
+    if (err && (err != QE_ACCES || !was_checked(scan)))
+        return err;
     if (from.len == 0)
         from = range->key;
     scan->with_values = scan->with_values && range->end.len;

@@ -11,8 +11,11 @@ struct kv_scan kv_command_scan(struct kv_command *c, unsigned want)
     const int64_t counts_from =
         st->level >= STORE_KEYS_2_LEVEL ? seq_of(st->compacted + 1, 0) : KV_NOW;
 
-    return (struct kv_scan){
-        .guard = guard, .want = want, .position = KV_NOW, .counts_from = counts_from};
+    return (struct kv_scan){.guard = guard,
+                            .want = want,
+                            .position = KV_NOW,
+                            .counts_from = counts_from,
+                            .hidden = &c->hidden};
 }
 
 static int attr_of(struct kv_command *c, uint64_t ino, struct store_attr *out)
