@@ -150,6 +150,60 @@ leases() {
 
 @test "put --ttl, watch and backup" { by_each_way leases; }
 
+lease_of() { getfattr --absolute-names --only-values -n user.quorum.lease "$M1/$1"; }
+
+# writes ARGUMENT...: this put of app/beat makes a new version, although the one before was alike.
+writes() {
+    local before
+    before=$(q put app/beat up --ttl 1h --mode 644)
+    [ "$(q put app/beat "$@")" != "$before" ] || fail "put $* has only renewed the lease"
+}
+
+renewals() {
+    local said head
+    said=$(q put app/beat up --ttl 1h) head=$(revision)
+    remaining() { way=${way/token/mount} q control "leases/$(way=${way/token/mount} q control leases)/remaining"; }
+    has_aged() { (($(remaining) < 3600)); }
+    is_renewed() { [ "$(q put app/beat up --ttl 1h)" = "$said" ] && ! has_aged; }
+    wait_until 60 has_aged
+    wait_until 60 is_renewed
+    same changes "$(q put app/beat up --ttl 1h --json | json 'j["changes"]')" '[]'
+    same revision "$(revision)" "$head"
+    writes down --ttl 1h
+    writes up --ttl 2h
+    writes up
+    writes up --ttl 1h --mode 600
+    writes up --ttl 1h -m why
+    said=$(q put app/beat up --ttl 1h --mode 644)
+    q put app/beat up --ttl 1h --if-revision "${said#revision }"
+    ends_with 5 'nothing was changed' q put app/beat up --ttl 1h --if-revision "${said#revision }"
+    q rm -r app
+}
+
+@test "put --ttl with the same value and TTL only renews the lease" { by_each_way renewals; }
+
+@test "put --ttl does not renew the lease of another writer or file, or one that has ended" {
+    local way=mount lease
+    q put app/beat up --ttl 1h --mode 666
+    chmod 777 "$M1/app"
+    lease=$(lease_of app/beat)
+    way=token q put app/beat up --ttl 1h
+    [ "$(lease_of app/beat)" != "$lease" ]
+    q put app/beat up --ttl 1h
+    lease=$(lease_of app/beat)
+    as_user put "$M1/app/beat" up --ttl 1h
+    [ "$(lease_of app/beat)" != "$lease" ]
+    q put app/beat up --ttl 1h
+    lease=$(lease_of app/beat)
+    touch "$M1/app/other" && setfattr -n user.quorum.lease -v "$lease" "$M1/app/other"
+    q put app/beat up --ttl 1h
+    [ "$(lease_of app/beat)" != "$lease" ]
+    q put app/beat up --ttl 1s
+    wait_until 60 test ! -e "$M1/app/beat"
+    q put app/beat up --ttl 1s --json | grep -q added
+    find "$M1/.quorum/leases" -mindepth 1 -maxdepth 1 -exec rmdir {} + || true # one may expire
+}
+
 removed_leases() {
     local name
     for name in k d/a d/b; do q put "app/$name" 1 --ttl 1h; done
