@@ -448,6 +448,7 @@ static void check_progress(const struct state *was, const struct state *is)
     invariant(is->level > 1 || is->time >= was->time);
     invariant(is->level >= was->level);
     invariant(is->compacted >= was->compacted && is->compacted <= is->rev);
+    invariant(is->forgotten >= was->forgotten && is->forgotten <= is->compacted);
     invariant(is->next_ino >= was->next_ino);
     invariant(is->next_member >= was->next_member);
 }

@@ -463,6 +463,8 @@ int node_save(struct store *s, struct txn *t, struct node *n, enum store_event_o
     }
     s->st.hist_total += superseded(n, false);
     err = put_version(s, t, n, prev, (int)op, content);
+    if (!err && prev && !n->bound) /* it has taken over a deleted inode's number */
+        err = CONN_RUN(&s->conn, STMT_NODE_DELETE, (int64_t)n->ino, prev);
     if (!err)
         err = put_node(s, n);
     if (!err && op == STORE_EV_RENAME && n->bound) {

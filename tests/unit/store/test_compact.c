@@ -20,10 +20,10 @@
 /* ---- Helpers ------------------------------------------------------------------------------------------------------------- */
 
 /* Two members: the same commands, but only one of them deletes rows. */
-static void both(struct kit k[2])
+static void both(struct kit k[2], int level)
 {
     for (int i = 0; i < 2; i++) {
-        k[i] = (struct kit){0};
+        k[i] = (struct kit){.level = level};
         kit_init(&k[i]);
     }
 }
@@ -92,13 +92,12 @@ static bool piece(struct kit *k)
 /* ---- Success ------------------------------------------------------------------------------------------------------------- */
 
 /* The rows of a deleted inode are there as long as a revision that can be read knows it; then they go, sooner here than there. */
-static void a_number_is_free_again_on_all_members_at_once(void **state)
+static void use_a_number_again(int level)
 {
     static char big[3][10000];
     struct kit k[2];
 
-    (void)state;
-    both(k);
+    both(k, level);
     for (int i = 0; i < 2; i++) {
         uint64_t ino = kit_ino(&k[i], STORE_FILE);
         int64_t gone;
@@ -122,9 +121,20 @@ static void a_number_is_free_again_on_all_members_at_once(void **state)
         assert_int_equal(kit_unlink(&k[i], ROOT, "f"), 0);
     }
     are_alike(k);
+    if (level >= STORE_KEPT_LEVEL) { /* the write has left them to the slices */
+        assert_int_equal(rows(&k[1], "SELECT count(*) FROM name_h"), 3);
+        kit_compact_all(&k[1]);
+    }
     for (int i = 0; i < 2; i++)
         assert_int_equal(rows(&k[i], "SELECT count(*) FROM name_h"), 1);
     end(k);
+}
+
+static void a_number_is_free_again_on_all_members_at_once(void **state)
+{
+    (void)state;
+    use_a_number_again(STORE_KEPT_LEVEL - 1);
+    use_a_number_again(STORE_LEVEL);
 }
 
 static void a_deleted_file_is_no_directory_on_any_member(void **state)
@@ -132,7 +142,7 @@ static void a_deleted_file_is_no_directory_on_any_member(void **state)
     struct kit k[2];
 
     (void)state;
-    both(k);
+    both(k, STORE_LEVEL);
     for (int i = 0; i < 2; i++) {
         uint64_t ino;
 

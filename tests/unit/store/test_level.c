@@ -75,7 +75,7 @@ static void a_level_of_a_newer_release_stops_the_member(void **state)
     struct store_command cmd = kit_command(k, &op, 1);
 
     assert_int_equal(kit_apply(k, &cmd, 1), QE_FORMAT);
-    assert_non_null(strstr(store_errmsg(k->s), "raises the cluster to level 8, and this release knows level 7 at most"));
+    assert_non_null(strstr(store_errmsg(k->s), "raises the cluster to level 9, and this release knows level 8 at most"));
 }
 
 /* A batch that fails after the entry takes its tables back. */
