@@ -55,6 +55,22 @@ begin_close() {
     wait_until 30 file_is 2 "$T.exit" last
 }
 
+@test "it outlasts timeout with the default settings too" {
+    actor_start B setsid
+    (unset QUORUMFS_TIMEOUT QUORUMFS_CLOSE_TIMEOUT && on 1 restart HUP)
+    wait_until 30 write_on 1 "$T" old
+    B open 3 "$F.exit" wct
+    B write 3 last
+    begin_close A
+    B exit
+    actor_waits A
+    regain_majority
+    actor_end A
+    is_stored new
+    holds "$M1/.quorum/config/close-timeout" '2m\n'
+    on 1 restart HUP
+}
+
 @test "its caller can be killed, and an fsync does not take the write for stored" {
     actor_start B setsid
     B open 3 "$F" r

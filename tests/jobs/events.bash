@@ -12,7 +12,6 @@ use_settings_of_unit() {
     local unit=$BATS_TEST_DIRNAME/../../examples/systemd/quorumfs@.service
     unset QUORUMFS_TIMEOUT
     QUORUMFS_LINGER=$(grep -oP '^ExecStart=.*linger=\K\w+' "$unit")
-    export "$(grep -oP '^Environment=\K.*CLOSE_TIMEOUT.*' "$unit")"
 }
 
 flushes_take() { for n in 1 2 3; do disk_is "$n" "$1"; done; } # flushes_take MILLISECONDS

@@ -225,7 +225,6 @@ publish_large() {
 
 # bats test_tags=timed
 @test "no echo is lost in 30 cuts of 3 s with the default timeouts" {
-    unset QUORUMFS_DEFAULT_CLOSE_TIMEOUT
     for n in 1 2 3; do on "$n" restart HUP; done
     jobs_start append slow
     cuts 30 3
