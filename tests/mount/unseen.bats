@@ -43,6 +43,17 @@ teardown() { leave_test; }
     others_see f old
 }
 
+@test "a close fails if the new file's directory has gone" {
+    mkdir d
+    actor_start A
+    A open 3 "$T/d/f" wct
+    A write 3 new
+    "$PROGRAM" rm -r d
+    allow_log 'commit of .* failed'
+    A fails ENOENT close 3
+    absent d
+}
+
 @test "flock and appends of many lose nothing" {
     local i n=$(rounds_of 3 10)
     for i in $(seq 20); do (for j in $(seq "$n"); do flock lock sh -c 'echo $(($(cat n 2>/dev/null || echo 0) + 1)) >n'; echo "$i $j" >>log; done) & done

@@ -4,10 +4,6 @@
 
 #include "fs/mount/file/handle.h"
 
-/* Why a process that closes a file cannot be seen. Its close does not wait for the commit then, and
- * tells of no failure. */
-enum close_unseen { CLOSE_FOREIGN /* it is in another pid namespace */, CLOSE_FORBIDDEN /* we may not look into it */ };
-
 /* FLUSH: a process closes a descriptor. `owner` is the process's lock owner. Replies. */
 void close_flush(fuse_req_t req, struct handle *h, uint64_t owner);
 /* RELEASE: the last descriptor of all is closed. What was not committed by then is; then the flock

@@ -1,22 +1,16 @@
 /* What the mount hands to fs/service. */
 #include <stdatomic.h>
 
-#include "fs/mount/commit/close.h"
+#include "fs/mount/commit/unseen.h"
 #include "fs/mount/locks/client.h"
 #include "fs/mount/control/tree.h"
 #include "fs/mount/wait/work.h"
 
 void control_warn(struct fs *fs)
 {
-    if (fs->unseen[CLOSE_FOREIGN])
-        replica_warn(fs->replica, CLOSE_FOREIGN,
-                     "programs outside of this daemon's pid namespace write here, and their closes "
-                     "do not wait for the commit: "
-                     "start the container with pid: host (--pid=host)");
-    if (fs->unseen[CLOSE_FORBIDDEN])
-        replica_warn(fs->replica, CLOSE_FORBIDDEN,
-                     "this daemon may not inspect programs that write here, and their closes do "
-                     "not wait for the commit: it lacks the capability SYS_PTRACE");
+    for (unsigned why = 0; why < UNSEEN_N; why++)
+        if (fs->unseen[why])
+            replica_warn(fs->replica, why, unseen_warning(why));
 }
 
 void control__describe(struct fs *fs, struct control_facts *out)

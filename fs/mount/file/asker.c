@@ -34,7 +34,7 @@ static bool is_of_process(const struct handle *h, pid_t tid)
 bool asker_matters(const struct inode *in, pid_t tid)
 {
     for (const struct handle *h = in ? handle_first(in) : NULL; h; h = handle_next(h)) {
-        if (has_written(h) && h->session == proc_session(tid))
+        if (has_written(h) && handle_is_near(h, tid))
             return true;
         if (handle_is_clean_reader(h) && h->tid != tid && proc_is_in(tid, h->tgid))
             return true;

@@ -1,7 +1,7 @@
 /* Files in the making: open(2) has created them, and their first commit is still to come.
  *
- * Such a file has an inode in this mount and none in the store. Only processes of the session that
- * made it find its name. Its attributes are kept here, so that creating, writing, chmod and utimes
+ * Such a file has an inode in this mount and none in the store. Only the maker's session and
+ * descendants find its name. Its attributes are kept here, so that creating, writing, chmod and utimes
  * become one revision. An inode goes through these states (`in->making`):
  *
  *   NONE    an ordinary file: what the store says is true
@@ -81,11 +81,11 @@ bool creation_is_hidden(const struct fs *fs, const struct inode *in);
 /* Hidden or gone: the store cannot be asked about this file. */
 bool creation_is_private(const struct fs *fs, const struct inode *in);
 
-/* The file in the making that a process of `session` finds by that name; PROC_ANY_SESSION:
- * anybody's. `lease`: among the keys of that lease; 0: in the live tree. The two do not see each
- * other's. */
-struct creation *creation_find(struct fs *fs, uint64_t lease, uint64_t parent, const char *name, pid_t session);
-bool creation_any_below(struct fs *fs, uint64_t parent, pid_t session);
+bool creation_is_found_by(const struct creation *c, pid_t tid);
+/* The file in the making that the thread finds by that name; PROC_ANY_SESSION: anybody's. `lease`:
+ * among the keys of that lease; 0: in the live tree. The two do not see each other's. */
+struct creation *creation_find(struct fs *fs, uint64_t lease, uint64_t parent, const char *name, pid_t tid);
+bool creation_any_below(struct fs *fs, uint64_t parent);
 
 /* ---- Attributes ---- */
 

@@ -40,10 +40,10 @@ void early_note_missing(struct fs *fs, uint64_t parent, const char *name)
             c->was_missed = true;
 }
 
-void early_note_listing(struct fs *fs, uint64_t dir, pid_t session)
+void early_note_listing(struct fs *fs, uint64_t dir, pid_t tid)
 {
     for (struct creation *c = fs->inodes->creations; c; c = c->next)
-        if (c->parent == dir && c->session != session && !c->was_missed)
+        if (c->parent == dir && !c->was_missed && !creation_is_found_by(c, tid))
             c->was_missed = creation_name_is_free(fs, c);
 }
 

@@ -20,7 +20,7 @@ void early_note_release(const struct handle *h);
 /* A LOOKUP is told that the name is missing, although other sessions may be making such a file. */
 void early_note_missing(struct fs *fs, uint64_t parent, const char *name);
 /* A listing for that session lacks the files that other sessions are making in the directory. */
-void early_note_listing(struct fs *fs, uint64_t dir, pid_t session);
+void early_note_listing(struct fs *fs, uint64_t dir, pid_t tid);
 /* A program may have tried to look at any file. */
 void early_note_any(struct fs *fs);
 

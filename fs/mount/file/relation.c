@@ -3,18 +3,6 @@
 #include "fs/mount/file/holder.h"
 #include "fs/mount/host/proc.h"
 
-enum { ANCESTORS_MAX = 32 }; /* a process that is further below the opener is not of its script */
-
-static bool descends_from(pid_t tid, const struct handle *h)
-{
-    for (int i = 0; i < ANCESTORS_MAX && tid > 0 && proc_session(tid) == h->session; i++) {
-        if (proc_is_in(tid, h->tgid))
-            return true;
-        tid = proc_parent(tid);
-    }
-    return false;
-}
-
 bool relation_is_thread(const struct call *c, const struct handle *other)
 {
     if (other == c->h || other->released)
@@ -29,7 +17,8 @@ bool relation_is_script(const struct call *c, const struct handle *other)
         return false;
     if (c->h && c->h->draft.line && c->h->draft.line == other->draft.line)
         return true;
-    return proc_is_in(c->tid, other->tgid) || descends_from(c->tid, other);
+    return proc_is_in(c->tid, other->tgid) ||
+           (handle_is_near(other, c->tid) && proc_descends(c->tid, other->tgid));
 }
 
 static bool takes_part(const struct call *c)

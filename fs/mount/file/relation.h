@@ -20,8 +20,9 @@ enum relation {
     /* A process with threads has opened both that file and the call's, each with O_TRUNC. Or
      * such a file has replaced its content, which is nobody's business from then on. */
     REL_THREAD,
-    /* The caller's process has opened it, or an ancestor in the same session. Or the call uses an
-     * open file of the same line (commit/order.h). Neither takes part in a lock. */
+    /* The caller's process has opened it, or an ancestor: in the same session, unless that has made
+     * the file. Or the call uses an open file of the same line (commit/order.h). Neither takes part
+     * in a lock. */
     REL_SCRIPT,
     REL_UNLOCKED, /* the same, but one of the two takes part in a lock */
     REL_SESSION,  /* the opener was of the caller's process session */

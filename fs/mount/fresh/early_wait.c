@@ -194,13 +194,11 @@ static const struct creation *hidden_from(fuse_req_t req, fuse_ino_t parent, con
 {
     struct fs *fs = fs_of(req);
     const struct creation *c = creation_find(fs, 0, parent, name, PROC_ANY_SESSION);
+    const pid_t tid = fuse_req_ctx(req)->pid;
     struct store_attr attr;
-    pid_t session;
 
-    if (!c)
-        return NULL;
-    session = proc_session(fuse_req_ctx(req)->pid);
-    if ((c->is_scanned && c->scanner == session) || creation_find(fs, 0, parent, name, session))
+    if (!c || (c->is_scanned && c->scanner == proc_session(tid)) ||
+        creation_find(fs, 0, parent, name, tid))
         return NULL;
     return name_look(fs, parent, name, &attr) == QE_NOENT ? c : NULL;
 }
@@ -223,16 +221,10 @@ void early_wait_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
  * to be committed first. */
 static const struct creation *newest_hidden(fuse_req_t req, fuse_ino_t dir)
 {
-    pid_t session = PROC_ANY_SESSION;
-
-    for (const struct creation *c = fs_of(req)->inodes->creations; c; c = c->next) {
-        if (c->parent != dir || awaited_until_ns(c->in) <= clock_boottime_ns())
-            continue;
-        if (session == PROC_ANY_SESSION)
-            session = proc_session(fuse_req_ctx(req)->pid);
-        if (c->session != session)
+    for (const struct creation *c = fs_of(req)->inodes->creations; c; c = c->next)
+        if (c->parent == dir && awaited_until_ns(c->in) > clock_boottime_ns() &&
+            !creation_is_found_by(c, fuse_req_ctx(req)->pid))
             return c;
-    }
     return NULL;
 }
 

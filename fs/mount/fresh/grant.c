@@ -64,7 +64,7 @@ static bool may_keep_attributes(struct fs *fs, const struct inode *in,
     if (!in || !in->seen)
         return false;
     if (S_ISDIR(attr->mode))
-        return !replay_moves_wait(fs) && !creation_any_below(fs, attr->ino, PROC_ANY_SESSION);
+        return !replay_moves_wait(fs) && !creation_any_below(fs, attr->ino);
     return (inode_is_plain(in) && !inode_has_old_reader(in, attr)) || FAILPOINT("fs.keep.plain");
 }
 

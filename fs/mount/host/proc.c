@@ -24,9 +24,18 @@ static _Thread_local struct caller {
     pid_t tgid; /* 0: it cannot be told */
 } caller;
 
+/* The ancestors of the thread that was last asked about, as far as they were needed. */
+enum { ANCESTORS_MAX = 32 };
+static _Thread_local struct ancestors {
+    pid_t tid; /* 0: none, since another request has begun */
+    int n;
+    pid_t list[ANCESTORS_MAX];
+} ancestors;
+
 void proc_begin_request(pid_t tid)
 {
     caller = (struct caller){.tid = tid};
+    ancestors.tid = 0;
 }
 
 void proc_end_request(void)
@@ -133,6 +142,25 @@ pid_t proc_parent(pid_t tid)
     uint64_t parent;
 
     return proc_read_text(tid, "status", text, sizeof text) > 0 && proc_find_field(text, "\nPPid:", 10, &parent) ? (pid_t)parent : 0;
+}
+
+bool proc_descends(pid_t tid, pid_t tgid)
+{
+    struct ancestors *a = &ancestors;
+    pid_t child = tid;
+
+    if (proc_is_in(tid, tgid))
+        return true;
+    if (a->tid != tid)
+        *a = (struct ancestors){.tid = tid};
+    for (int i = 0; i < ANCESTORS_MAX && child > 1 && tgid > 1; i++) {
+        if (i == a->n)
+            a->list[a->n++] = proc_parent(child);
+        child = a->list[i];
+        if (child == tgid)
+            return true;
+    }
+    return false;
 }
 
 bool proc_has_threads(pid_t tid)

@@ -13,7 +13,7 @@
 struct lookup {
     fuse_ino_t node; /* of the new file */
     fuse_ino_t parent;
-    pid_t session;
+    pid_t tid;
     bool is_replay; /* it is about another file of that name, and waits as long as the scan takes */
     scanner_again_cb again;
     char name[STORE_NAME_MAX + 1];
@@ -57,14 +57,15 @@ void scanner_getattr(fuse_req_t req, fuse_ino_t node)
 
 /* A session that has another file by that name waits as long as it can, so that it gets that one.
  */
-static bool finds_at_once(struct fs *fs, const struct creation *c, pid_t session)
+static bool finds_at_once(struct fs *fs, const struct creation *c, pid_t tid)
 {
     struct store_attr attr;
 
     if (!c->is_scanned)
         return false;
-    return session == c->scanner || (name_look(fs, c->parent, c->name, &attr) == QE_NOENT &&
-                                     !creation_find(fs, 0, c->parent, c->name, session));
+    return proc_session(tid) == c->scanner ||
+           (name_look(fs, c->parent, c->name, &attr) == QE_NOENT &&
+            !creation_find(fs, 0, c->parent, c->name, tid));
 }
 
 static int64_t end_ns(struct fs *fs, const void *data)
@@ -72,7 +73,7 @@ static int64_t end_ns(struct fs *fs, const void *data)
     const struct lookup *l = data;
     const struct creation *c = being_opened(inode_find(fs, l->node));
 
-    return !c || (!l->is_replay && finds_at_once(fs, c, l->session)) ? 0 : INT64_MAX;
+    return !c || (!l->is_replay && finds_at_once(fs, c, l->tid)) ? 0 : INT64_MAX;
 }
 
 static void go_on(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
@@ -96,24 +97,23 @@ bool scanner_lookup(fuse_req_t req, fuse_ino_t parent, const char *name, scanner
     struct fs *fs = fs_of(req);
     /* The newest one comes first, and no other can be made while it has the lock. */
     const struct creation *c = creation_find(fs, 0, parent, name, PROC_ANY_SESSION);
+    const pid_t tid = fuse_req_ctx(req)->pid;
     struct lookup *l;
-    pid_t session;
     bool is_replay;
 
     if (!c || !being_opened(c->in) || fs->stage != FS_SERVING)
         return false;
-    session = proc_session(fuse_req_ctx(req)->pid);
     is_replay = replay_is_worker(req);
-    if (!is_replay && session == c->session)
+    if (!is_replay && proc_session(tid) == c->session)
         return false;
-    if (!is_replay && finds_at_once(fs, c, session))
+    if (!is_replay && finds_at_once(fs, c, tid))
         return name_reply_pending(req, c);
     l = malloc(sizeof *l);
     if (!l) {
         fuse_reply_err(req, ENOMEM);
         return true;
     }
-    *l = (struct lookup){c->in->node, parent, session, is_replay, again};
+    *l = (struct lookup){c->in->node, parent, tid, is_replay, again};
     memcpy(l->name, c->name, sizeof l->name);
     until_wait(req, &(struct until_call){
                         .end_ns = end_ns, .settle = go_on, .data = l, .longest_ns = SECOND});

@@ -18,19 +18,26 @@ struct until {
     int64_t deadline_ns;
 };
 
+bool until_has_room(const struct fs *fs)
+{
+    const struct until *wait;
+    int n_waiting;
+
+    LL_COUNT(fs->untils, wait, n_waiting);
+    return n_waiting < WAITING_MAX;
+}
+
 void until_wait(fuse_req_t req, const struct until_call *call)
 {
     struct fs *fs = fs_of(req);
     struct pending *pending = pending_wait(
         fs, &(struct pending_call){.req = req, .settle = call->settle, .data = call->data});
     struct until *wait;
-    int n_waiting;
 
     assert(call->longest_ns > 0);
     if (!pending)
         return;
-    LL_COUNT(fs->untils, wait, n_waiting);
-    wait = n_waiting < WAITING_MAX ? malloc(sizeof *wait) : NULL;
+    wait = until_has_room(fs) ? malloc(sizeof *wait) : NULL;
     if (!wait) {
         pending_finish(pending, 0, 0, 0);
         return;

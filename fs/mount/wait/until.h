@@ -20,6 +20,7 @@ struct until_call {
  * requests do. */
 void until_wait(fuse_req_t req, const struct until_call *call);
 
+bool until_has_room(const struct fs *fs);
 int until_tick(struct fs *fs); /* how many ms the loop may sleep; -1: any time */
 void until_close(struct fs *fs);
 

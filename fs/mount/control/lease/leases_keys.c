@@ -162,11 +162,7 @@ static int look(struct fs *fs, const struct keys_key *dir, const char *name, str
 /* The file in the making of that name, if the caller's session made it (creation.h). NULL: none. */
 static struct creation *pending_of(fuse_req_t req, const struct keys_key *dir, const char *name)
 {
-    struct fs *fs = fs_of(req);
-
-    if (!creation_find(fs, dir->lease, dir->ino, name, PROC_ANY_SESSION))
-        return NULL;
-    return creation_find(fs, dir->lease, dir->ino, name, proc_session(fuse_req_ctx(req)->pid));
+    return creation_find(fs_of(req), dir->lease, dir->ino, name, fuse_req_ctx(req)->pid);
 }
 
 static void lookup_now(fuse_req_t req, fuse_ino_t parent, const char *name)
