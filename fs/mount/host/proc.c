@@ -15,6 +15,14 @@
 #include "fs/mount/host/proc_text.h"
 #include "store/base/text.h"
 
+/* The ancestors of a thread, as far as they were needed. */
+enum { ANCESTORS_MAX = 32 };
+struct ancestors {
+    pid_t tid;
+    int n;
+    pid_t list[ANCESTORS_MAX];
+};
+
 /* The thread whose request is being served. It is compared with each open file of an inode, and
  * there may be thousands of these. */
 static _Thread_local struct caller {
@@ -22,20 +30,12 @@ static _Thread_local struct caller {
     bool has_session, has_tgid;
     pid_t session;
     pid_t tgid; /* 0: it cannot be told */
+    struct ancestors ancestors; /* of the last thread that was asked about, also between requests */
 } caller;
-
-/* The ancestors of the thread that was last asked about, as far as they were needed. */
-enum { ANCESTORS_MAX = 32 };
-static _Thread_local struct ancestors {
-    pid_t tid; /* 0: none, since another request has begun */
-    int n;
-    pid_t list[ANCESTORS_MAX];
-} ancestors;
 
 void proc_begin_request(pid_t tid)
 {
     caller = (struct caller){.tid = tid};
-    ancestors.tid = 0;
 }
 
 void proc_end_request(void)
@@ -146,7 +146,7 @@ pid_t proc_parent(pid_t tid)
 
 bool proc_descends(pid_t tid, pid_t tgid)
 {
-    struct ancestors *a = &ancestors;
+    struct ancestors *a = &caller.ancestors;
     pid_t child = tid;
 
     if (proc_is_in(tid, tgid))
