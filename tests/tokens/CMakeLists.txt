@@ -1,6 +1,6 @@
 # Machines that get only their part of the tree.
 if(TARGET quorumfs)
-    foreach(name paths worlds faults watchers ways reading quiet outages saves tokens requests followers plain large lives memory)
+    foreach(name paths worlds faults watchers ways reading quiet outages saves tokens requests followers plain large lives memory history)
         qfs_bats_test(tokens/${name} ${CMAKE_CURRENT_SOURCE_DIR}/${name}.bats cluster 1800)
     endforeach()
     foreach(name reports installs modes defaults undo log proxies random_ways)

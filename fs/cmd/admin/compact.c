@@ -7,6 +7,7 @@
 #include "fs/cmd/admin/readers.h"
 #include "fs/cmd/base/terminal.h"
 #include "fs/cmd/base/show.h"
+#include "fs/cmd/endpoint/events.h"
 #include "fs/cmd/endpoint/open.h"
 #include "fs/cmd/endpoint/revision.h"
 #include "fs/common/progress.h"
@@ -98,7 +99,7 @@ int client_compact(struct client *c)
     if (!status)
         status = wipes ? wipe(c) : compact_before(c, c->words[0]);
     if (!status)
-        status = endpoint_status(c, "compacted", &compacted);
+        status = events_forgotten(c, &compacted);
     if (status)
         return status;
     printf("history is compacted up to revision %" PRId64 "%s\n", compacted,

@@ -67,7 +67,7 @@ static int reveal(struct subscription *s, int64_t *known, int64_t rev, struct ev
     const char *path = subscription_path(s);
     struct side before = {.root = -1, .top = ""}, after = before, empty = SIDE_EMPTY;
     int64_t oldest = 0;
-    int status = endpoint_status(s->c, "compacted", &oldest);
+    int status = events_oldest(s->c, path, &oldest);
 
     if (!status)
         status =

@@ -7,6 +7,7 @@
 #include "fs/cmd/base/path.h"
 #include "fs/cmd/base/symlinks.h"
 #include "fs/cmd/endpoint/endpoint_internal.h"
+#include "fs/cmd/endpoint/events.h"
 #include "fs/cmd/endpoint/open.h"
 
 /* ---- Without a mount ---- */
@@ -150,7 +151,7 @@ int old_path_find(struct client *c, const char *typed, const char *today, struct
         return client_fail(c, "at revision %" PRId64 ", the symbolic link %s leads out of the tree",
                            out->rev, out->links);
     return client_fail(c, "cannot look at \"%s\" at revision %" PRId64 ": %s", typed, out->rev,
-                       client_strerror(endpoint_note_outage(c, error)));
+                       events_strerror(c, today, endpoint_note_outage(c, error)));
 }
 
 static int check_same(struct client *c, const char *typed, const struct old_path *a,

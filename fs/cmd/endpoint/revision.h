@@ -34,6 +34,8 @@ int revision_head(struct client *c, int64_t *out);
 int revision_find(struct client *c, const char *text, bool from_begin, int64_t *out);
 /* The revision that was the newest at that time; 0: the member cannot tell. */
 int64_t revision_at_time(struct client *c, int64_t ns);
+/* The same for so long ago, but 0 unless all paths have their history from there on. */
+int64_t revision_before_now(struct client *c, int64_t ns);
 /* Whether a word has the form of a revision. The cluster is not asked. */
 bool revision_is_spelled(struct client *c, const char *word);
 /* Whether the history no longer has the revision that a word means. */

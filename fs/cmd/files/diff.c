@@ -52,6 +52,20 @@ static int take_words(struct client *c, struct diff_words *out)
     return 0;
 }
 
+/* A word that names nothing in the tree may be a mistyped revision. */
+static int explain_no_change(struct client *c, const char *typed, const char *path)
+{
+    const char *lost = revision_knows_path(c, path, 0) ? NULL : events_say_oldest(c, path);
+
+    buf_clear(c->why);
+    if (lost)
+        return client_fail(c, "no change is left to show: %s", lost);
+    return client_usage(c,
+                        "bad revision \"%s\", and the history has no change of such a path "
+                        "either; see quorumfs help diff",
+                        typed);
+}
+
 static int find_range(struct client *c, const struct diff_words *w, const char *path,
                       int64_t *old_rev, int64_t *new_rev)
 {
@@ -61,11 +75,8 @@ static int find_range(struct client *c, const struct diff_words *w, const char *
 
     if (!w->old_rev)
         *old_rev = last.before;
-    if (!status && !w->old_rev && !*old_rev)
-        return client_usage(c,
-                            "bad revision \"%s\", and the history has no change of such a path "
-                            "either; see quorumfs help diff",
-                            w->path);
+    if (!status && !*old_rev)
+        return explain_no_change(c, w->path, path);
     return status ? status : revision_find(c, w->new_rev ? w->new_rev : "head", true, new_rev);
 }
 

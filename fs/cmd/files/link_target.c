@@ -33,7 +33,10 @@ static int warn(struct client *c, const char *typed, const char *path, int64_t a
         return status;
     status = old_path_find(c, typed, path, &target);
     if (!status)
-        status = endpoint_status(c, "compacted", &oldest);
+        status = events_oldest(c, path, &oldest);
+    after = MAX(after, oldest);
+    if (!status)
+        status = events_oldest(c, target.path, &oldest);
     after = MAX(after, oldest);
     if (!status)
         status = advance_to_change(c, path, last, &after);

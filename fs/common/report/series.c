@@ -152,7 +152,7 @@ static void add_readers(const struct replica_fleet *fleet, bool is_reader, struc
 static void add_store(const struct store_glance *g, struct buf *out)
 {
     series_gauge(out, "quorumfs_revision", "The current revision.", g->rev);
-    series_gauge(out, "quorumfs_compacted_revision", "Older revisions than this are forgotten.",
+    series_gauge(out, "quorumfs_compacted_revision", "Only quiet paths have older revisions.",
                  g->compacted);
     series_gauge(out, "quorumfs_files", "Regular files.", g->n_files);
     series_gauge(out, "quorumfs_directories", "Directories.", g->n_dirs);

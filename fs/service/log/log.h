@@ -5,7 +5,10 @@
  *     and the names of the author, in the order of enum store_author_name
  *
  * One read looks at a bounded number of events. So the last line is "end" and the revision up to
- * which the file is complete. */
+ * which the file is complete.
+ *
+ * The range 0..0 asks how far the log goes back. The answer is "floor", the revision behind which
+ * it is complete, and the busy entry that is the cause, as store_floor names it. */
 #ifndef QFS_FS_SERVICE_LOG_LOG_H
 #define QFS_FS_SERVICE_LOG_LOG_H
 
