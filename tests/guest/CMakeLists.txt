@@ -22,7 +22,7 @@ qfs_guest_test(everyday readme.bats ${events})
 qfs_busy_tests(100 guest/everyday)
 
 foreach(kernel 5.10 6.1 6.12 sid)
-    set(both --kernel ${kernel} readme.bats ${events} faults.sh)
+    set(both --kernel ${kernel} readme.bats ${events} faults.sh ../cluster/sendfile.bats)
     qfs_guest_test(${kernel}-two-processors --cpus 2 ${both})
     qfs_guest_test(${kernel}-user-with-yama --kernel ${kernel} --user --yama 1 readme.bats)
     qfs_guest_test(${kernel} ${both})

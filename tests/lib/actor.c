@@ -15,7 +15,7 @@
  *   getlk FD r|w [START LEN]                   `u`, or what is in the way: r|w START LEN PID
  *   poll FD                                    `err` or `ready`
  *   epoll FD NEWFD | epollw NEWFD              begins to watch for an error of FD; waits until it is woken for one
- *   mmap FD N p|s LEN | mread N OFF COUNT | mwrite N OFF TEXT | msync N | munmap N   (p private, s shared and writable)
+ *   mmap FD N p|r|s LEN | mread N OFF COUNT | mwrite N OFF TEXT | msync N | munmap N   (p private, r shared, s shared and writable)
  *   repeat N COMMAND... | while PATH COMMAND...   so often, or once and then as long as PATH exists; a failure ends it
  *   thread COMMAND...          another thread does it
  *   child COMMAND...           a forked child does it and exits; answered when the child is gone
@@ -245,8 +245,9 @@ static int do_epoll(const struct words *w)
 static int do_mmap(const struct words *w)
 {
     struct mapping *m = &maps[atoi(w->w[2]) % MAPS_MAX];
-    bool shared = w->w[3][0] == 's';
-    void *at = mmap(NULL, strtoul(w->w[4], NULL, 10), PROT_READ | PROT_WRITE, shared ? MAP_SHARED : MAP_PRIVATE, atoi(w->w[1]), 0);
+    bool shared = w->w[3][0] != 'p';
+    int rights = w->w[3][0] == 'r' ? PROT_READ : PROT_READ | PROT_WRITE;
+    void *at = mmap(NULL, strtoul(w->w[4], NULL, 10), rights, shared ? MAP_SHARED : MAP_PRIVATE, atoi(w->w[1]), 0);
 
     if (at == MAP_FAILED)
         return -1;

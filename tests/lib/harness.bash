@@ -392,7 +392,6 @@ root_file() {
     DIR=$QFS_ROOT/data MNT=$QFS_ROOT/mnt PATH=$QFS_ROOT/bin:$PATH
     printf '%s\n' '^$' 'reads the old content of' >"$QFS_ROOT/allowed" # the second one is about a test's script, not the daemon
     allow_log 'commit: writes to .* are dropped' # tests kill writers, and check the errors of calls
-    allow_log 'is read by sendfile or a mapping during an append' # also about a test's programs
     # A sanitizer's report is a file, so that it is found whoever made it.
     # In the preset asan, undefined behaviour is an illegal instruction.
     ASAN_OPTIONS="log_path=$QFS_ROOT/sanitizer:exitcode=99:handle_sigill=1:${ASAN_OPTIONS:-}"

@@ -78,7 +78,8 @@ forbid_text() {
 # child.c and processes.c are no part of the daemon.
 forbid_text '"/proc/["%]' 'fs/mount/host/proc[a-z_]*\.c|fs/cmd/base/(child|processes)\.c' 'other processes are read by proc*.c only'
 forbid_text 'include "fs/mount/host/proc_table\.h"' 'fs/mount/wait/look\.[ch]|fs/mount/host/proc_table\.c' 'what may wait for a process is for look.c only'
-forbid_text '\b(process_vm_readv|pidfd_getfd|kcmp|SYS_kcmp|ptrace)\(|SYS_pidfd_getfd' 'fs/cmd/base/processes\.c' 'this waits for a process in execve'
+forbid_text 'include "fs/mount/host/proc_pages\.h"' 'fs/mount/tree/splice\.c|fs/mount/host/proc_pages\.c' 'so is this for the threads of splice.c'
+forbid_text '\b(process_vm_readv|pidfd_getfd|kcmp|SYS_kcmp|ptrace)\(|SYS_pidfd_getfd' 'fs/cmd/base/processes\.c|fs/mount/host/proc_pages\.c' 'this waits for a process in execve'
 forbid_text '\bpthread_cond_timedwait\(' '-' 'by default this waits for the wall clock, which can be set back: use cond_wait_until'
 # The system call of a caller is a guess, since /proc may hide it. This list may only shrink.
 guessing='host/(proc\.h|proc_call\.c)|wait/caller\.[ch]|(control/(copy|events)|file/clamp|fresh/(fence|gate|lookup|moves|walk)|tree/attr)\.c'

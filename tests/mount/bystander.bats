@@ -70,8 +70,8 @@ copies_beside_appender() { # copies_beside_appender COMMAND...
 }
 
 # bats test_tags=long
-@test "nginx and tar beside a running appender are right, but for the kernel's own race" {
-    local rounds wrong=0 first
+@test "nginx and tar beside a running appender are right" {
+    local rounds first
     rounds=$(rounds_of 20 200)
     echo line >f
     map_once f
@@ -90,68 +90,21 @@ while True:
         tar -cf "$S/archive" f 2>/dev/null || [ $? = 1 ] # 1: the file has changed meanwhile
         tar -xOf "$S/archive" >"$S/copy"
         is_right
-        { by_nginx f >"$S/copy" && is_right; } || wrong=$((wrong + 1))
+        by_nginx f >"$S/copy"
+        is_right
     done
     has_grown "$first"
-    echo "# nginx gave $wrong wrong answers of $rounds" >&3
-    if linux_is_at_least 6.5; then ((wrong <= rounds / 10)); else ((wrong == 0)); fi
 }
 
-@test "after a restart, stat shows uncommitted growth only beside a writable mapping" {
+@test "stat shows no uncommitted growth of a mapped file to others" {
     needs_shared_mappings
-    echo old | tee sent >mapped
-    map_once sent
+    echo old >f
     actor_start A setsid
-    A open 3 sent +
-    A open 4 mapped +
-    A mmap 4 0 s 4
-    A mread 0 0 1
-    cd /
-    restart HUP
-    A pwrite 3 4 more
-    A pwrite 4 4 more
-    same sizes "$(stat -c %s "$T/sent" "$T/mapped" | xargs)" '4 8'
-}
-
-@test "the log warns once that pages are read during an append" {
-    local name seen
-    cd /
-    restart HUP
-    seen=$(wc -l <"$MNT.log")
-    actor_start A setsid
-    echo old | tee "$T"/{quiet,first} >"$T/second"
-    map_once "$T/quiet"
-    for name in first second; do
-        A open 3 "$T/$name" wa
-        A write 3 more
-        M open 3 "$T/$name" r
-        M mmap 3 0 p 1
-        M mread 0 0 1
-        M munmap 0
-        M close 3
-        A close 3
-    done
-    expect_log '/first" is read by sendfile'
-    same warnings "$(tail -n +$((seen + 1)) "$MNT.log" | grep -c 'during an append')" 1
-}
-
-@test "copy_file_range into a mapped file works, and keeps what the mapping has changed" {
-    needs_shared_mappings
-    put f '....'
-    put source ab
-    actor_start A
-    actor_start B setsid
     A open 3 f +
-    A open 4 source r
-    A lock 3 w 0 2
-    B open 3 f +
-    B lock 3 w 3 1
-    B mmap 3 0 s 4
-    B mwrite 0 3 z
-    A copy 4 3 2
-    A close 3
-    B msync 0
-    holds f ab.z
+    A mmap 3 0 r 4
+    A mread 0 0 1
+    A pwrite 3 4 more
+    same size "$(stat -c %s f)" 4
 }
 
 # With O_DIRECT every kernel sends these calls as plain reads, as the newest ones always do.
@@ -181,9 +134,9 @@ END
     holds "$MNT/.quorum/config/shared-mappings" 'no\n'
     map_once "$T/f"
     M open 3 "$T/f" +
-    M fails ENODEV mmap 3 0 s 4
+    M fails ENODEV mmap 3 0 r 4
     M close 3
     restart HUP
     M open 3 "$T/f" +
-    M mmap 3 0 s 4
+    M mmap 3 0 r 4
 }

@@ -467,22 +467,6 @@ assert see() == b"123", see()'
     others_see f new
 }
 
-@test "under O_DSYNC a write that extends a locked and mapped file is a commit" {
-    local before
-    needs_quorumfs
-    needs_shared_mappings
-    put f old
-    actor_start A setsid
-    A open 3 f +d
-    A lock 3 w
-    A mmap 3 0 s 4096
-    A mread 0 0 3
-    before=$(rev)
-    A pwrite 3 3 er
-    same revisions $(($(rev) - before)) 1
-    holds "$MNT/.quorum/at/$(rev)/${T#"$MNT/"}/f" older
-}
-
 @test "dd oflag=sync commits each block" {
     needs_quorumfs
     x "printf aabb >$S/source"

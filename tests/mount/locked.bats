@@ -351,45 +351,6 @@ E
     within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/mailboxes.py" 3 "$T"
 }
 
-@test "counters in a shared mapping, each under its own lock, lose nothing" {
-    needs_shared_mappings
-    within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/mapped.py" lockf "$(rounds_of 20 300)" "$T"
-}
-
-@test "appended bytes stay while the holders of other ranges write their page back" {
-    needs_shared_mappings
-    within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/growing.py" "$(rounds_of 1 6)" "$T"
-}
-
-@test "the pages that went to a closed file do not overwrite later ones" {
-    needs_quorumfs
-    needs_failpoints
-    needs_shared_mappings
-    no_idle_commits
-    put f 0
-    for name in A B C; do
-        actor_start $name setsid
-        $name open 3 f +
-    done
-    A lock 3 w
-    A mmap 3 1 s 1
-    B mmap 3 1 s 1 # the kernel writes pages back through the file that was mapped last
-    B close 3
-    A mwrite 1 0 1
-    touch "$QFS_ROOT/commits"
-    actor_begin C fsync 3
-    waits "${ACTOR_PID[C]}"
-    A mwrite 1 0 2
-    B munmap 1 # the commit of this page waits for the first one
-    A mwrite 1 0 3
-    actor_begin A lock 3 u
-    waits "${ACTOR_PID[A]}"
-    rm "$QFS_ROOT/commits"
-    actor_end C
-    actor_end A
-    others_see f 3
-}
-
 @test "a symbolic link that is replaced is never missing" {
     put target v
     ln -s target link
@@ -441,26 +402,6 @@ commits_fail() {
     A fails ETIMEDOUT close 3
     holds f 'old old'
     flock -n f true
-}
-
-@test "each holder is told when the pages of a shared mapping are lost" {
-    needs_shared_mappings
-    no_idle_commits
-    put f '0 0'
-    actor_start A
-    actor_start B setsid
-    A open 3 f +
-    B open 3 f +
-    B mmap 3 0 s 3
-    A lock 3 w 0 1
-    B lock 3 w 2 1
-    A pwrite 3 0 1
-    B mwrite 0 2 1
-    commits_fail
-    A fails ETIMEDOUT lock 3 u 0 1 # the kernel writes the page back, and this commit has it
-    expect_log 'commit of ".*/f" .* failed: timed out'
-    rm "$QFS_ROOT/fail"
-    B fails ETIMEDOUT lock 3 u 2 1
 }
 
 @test "the last process that was given a descriptor is told that its commit has failed" {

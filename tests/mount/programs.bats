@@ -28,16 +28,3 @@ teardown() {
     within 300 python3 -B "$BATS_TEST_DIRNAME/../programs/descriptors.py" "$QFS_SEED" \
         "$(rounds_of 15 300)" "$S" "$T"
 }
-
-# bats test_tags=slow
-@test "processes that share a new LMDB database lose no transaction" {
-    local how round
-    mount -t tmpfs none "$S"
-    needs_shared_mappings
-    for round in $(seq "$(rounds_of 1 20)"); do
-        for how in 1-write 2-write 3-write 3-mapping; do
-            within 300 /usr/bin/python3 -B "$BATS_TEST_DIRNAME/../programs/database.py" \
-                "${how%-*}" 20 "$T/$round-$how" "${how#*-}"
-        done
-    done
-}

@@ -88,7 +88,7 @@ END
     actor_start B setsid
     A open 3 f +
     B open 3 f +
-    A mmap 3 0 s 3
+    A mmap 3 0 r 3
     A mread 0 0 1
     A lock 3 w 0 1
     B lock 3 w 2 0

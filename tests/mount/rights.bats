@@ -91,19 +91,6 @@ with open("f", "w") as f:
     rights f '600 2000:2000'
 }
 
-@test "a new mode does not show what a mapping has overwritten" {
-    needs_shared_mappings
-    secret f
-    actor_start A
-    A open 3 f +
-    A mmap 3 0 s 6
-    A mwrite 0 0 public
-    A fchmod 3 644
-    rights f '600 0:0'
-    A msync 0
-    same content "$(as 1234 cat f)" public
-}
-
 @test "a copy that is killed leaves the old content its time" {
     put f old
     touch -d @1000 f

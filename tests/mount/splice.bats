@@ -1,13 +1,80 @@
 #!/usr/bin/env bats
-# Programs that read by splice(2), or under a shared flock, get one version.
+# Programs that read by sendfile(2) or splice(2), or under a shared flock, get one version.
 load ../lib/harness
 setup_file() { mount_file; }
 teardown_file() { unmount_file; }
 setup() { enter_test; }
 teardown() { leave_test; }
 
-@test "a copy by splice that can turn to read gets one version" {
+senders() { within 60 python3 "$BATS_TEST_DIRNAME/senders.py" "$@"; }
+
+needs_calls() {
     [[ ${QFS_TEST_FAILPOINTS:-} != *fs.call.fo* ]] || skip "the daemon cannot see system calls"
+}
+
+@test "copiers and servers get one version, whatever a writer does after their open" {
+    needs_calls
+    senders disturb f by_sendfile by_splice by_server
+}
+
+@test "copiers do so also if Yama hides their calls, and servers still get the file" {
+    needs_failpoints
+    daemon_stop
+    QUORUMFS_FAILPOINTS=fs.call.forbidden=error daemon_start
+    senders disturb "$T/f" by_sendfile by_splice
+    printf value >"$T/f"
+    same contents "$(senders print "$T/f")" 'value value value'
+    daemon_stop
+    daemon_start
+}
+
+@test "a server's sendfile commits nothing and ends no lock" {
+    needs_calls
+    put f value
+    within 60 python3 - <<'END'
+import fcntl, os, socket, subprocess
+fd, (near, far) = os.open("f", os.O_RDWR), socket.socketpair()
+fcntl.lockf(fd, fcntl.LOCK_EX)
+os.ftruncate(fd, 0)
+os.write(fd, b"half")
+assert far.recv(os.sendfile(near.fileno(), fd, 0, 99)) == b"half"
+other = """import fcntl, os
+try: fcntl.lockf(os.open("f", os.O_RDWR), fcntl.LOCK_EX | fcntl.LOCK_NB)
+except BlockingIOError: print(open("f").read())"""
+assert subprocess.check_output(["setsid", "python3", "-c", other]) == b"value\n"
+END
+}
+
+@test "an O_TRUNC removes what the lock's holder had not committed at the OPEN" {
+    : >f
+    actor_start A
+    A open 3 f +
+    A lock 3 w
+    A write 3 old
+    A open 4 f +t
+    A close 4
+    A close 3
+    holds f ''
+}
+
+@test "truncate(2) right after an open is no O_TRUNC, also if the kernel keeps names" {
+    local reads
+    needs_calls
+    for reads in cached leased; do
+        daemon_stop
+        daemon_start --reads $reads
+        cd "$T"
+        put f old
+        actor_start A setsid
+        A open 3 f w
+        A truncate f 0
+        others_see f ''
+        A exit
+    done
+}
+
+@test "a copy by splice that can turn to read gets one version" {
+    needs_calls
     put f 10.0.0.7:80
     within 60 python3 - <<'END'
 import errno, os, subprocess
@@ -38,18 +105,18 @@ except OSError as error: print(error, os.read(0, 99))' <"$1"
     put "$q/leases/w/keys/k" value
     for file in "local/$t/f" leases/w/keys/k "txn/t/tree/$t/f"; do
         same "splice of $file" "$(try_splice "$q/$file")" "$(try_splice f)"
-        same "sendfile of $file" "$(within 60 python3 "$BATS_TEST_DIRNAME/copiers.py" by_sendfile "$q/$file")" value
+        same "sendfile of $file" "$(senders print "$q/$file")" 'value value value'
     done
     rmdir "$q/leases/w" "$q/txn/t"
 }
 
-@test "sendfile, a splice with an offset, and a mapping are served, also after a refusal" {
+@test "sendfile into a socket, a splice with an offset, and a mapping are served, also after a refusal" {
     put f value
     same busybox "$(busybox cat f)" value
     within 60 python3 - <<'END'
-import contextlib, mmap, os
-out, into = os.pipe()
-for copy in (lambda: os.sendfile(into, fd, None, 99), lambda: os.sendfile(into, fd, 0, 99),
+import contextlib, mmap, os, socket
+(out, into), (near, far) = os.pipe(), socket.socketpair()
+for copy in (lambda: os.write(into, far.recv(os.sendfile(near.fileno(), fd, 0, 99))),
              lambda: os.splice(fd, into, 99, 0),
              lambda: os.write(into, mmap.mmap(fd, 0, mmap.MAP_PRIVATE))):
     fd = os.open("f", os.O_RDONLY)

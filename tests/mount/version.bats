@@ -318,10 +318,7 @@ f = begin(); os.close(os.open("t", os.O_WRONLY | os.O_TRUNC)); os.pwrite(f, b"x"
     actor_start A
     A open 3 f wt
     for _ in 1 2; do
-        same sent "$(python3 -c '
-import os
-f = os.open("f", os.O_RDONLY)
-while os.sendfile(1, f, None, 100): pass')" old
+        same sent "$(busybox cat f)" old
         A write 3 n
     done
     A close 3

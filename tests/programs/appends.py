@@ -1,7 +1,7 @@
 """appends.py SEED PROGRAMS DIRECTORY: a lock's owner changes a file in all ways at once.
 
-Each random program writes through a mapping, through a descriptor for reading and writing, and
-through two for writing only. What it reads, and the file in the end, must equal a copy in memory.
+Each random program writes through a descriptor for reading and writing, and through two for
+writing only. What its mapping shows, and the file in the end, must equal a copy in memory.
 """
 
 import ctypes
@@ -14,7 +14,6 @@ from random import Random
 
 STEPS = 16  # of a program
 MAPPED = 32768  # more than the file can grow to
-MS_SYNC = 4
 
 libc = ctypes.CDLL(None)
 libc.mmap.restype = ctypes.c_void_p  # Python's own mmap cannot reach behind the end of a file
@@ -28,7 +27,7 @@ class Program:
         self.both = os.open(path, os.O_RDWR)
         self.appender = os.open(path, os.O_WRONLY | os.O_APPEND)
         self.writer = os.open(path, os.O_WRONLY)
-        rights = mmap.PROT_READ | mmap.PROT_WRITE
+        rights = mmap.PROT_READ
         self.at = libc.mmap(None, MAPPED, rights, mmap.MAP_SHARED, self.both, ctypes.c_long(0))
         self.compare(b"")  # the first access can miss a write: fs/mount/commit/README.md
         fcntl.flock(self.both, fcntl.LOCK_EX)
@@ -45,26 +44,20 @@ class Program:
         os.pwrite(self.chance.choice([self.both, self.writer]), data, offset)
         self.wanted[offset : offset + len(data)] = data
 
-    def store(self, data: bytes) -> None:
-        offset = self.near_end()
-        data = self.chance.choice([data, bytes(len(data))])[: len(self.wanted) - offset]
-        ctypes.memmove(self.at + offset, data, len(data))
-        self.wanted[offset : offset + len(data)] = data
-
     def truncate(self, data: bytes) -> None:
         size = self.near_end() + len(data)
         os.ftruncate(self.chance.choice([self.both, self.writer]), size)
         self.wanted = self.wanted[:size].ljust(size, b"\0")
 
     def sync(self, _: bytes) -> None:
-        assert libc.msync(ctypes.c_void_p(self.at), MAPPED, MS_SYNC) == 0
+        os.fsync(self.both)
 
     def compare(self, _: bytes) -> None:
         assert ctypes.string_at(self.at, len(self.wanted)) == self.wanted
         assert os.fstat(self.both).st_size == len(self.wanted)
 
     def run(self) -> None:
-        steps = [self.append, self.store] * 3 + [self.write, self.truncate, self.sync, self.compare]
+        steps = [self.append, self.compare] * 3 + [self.write, self.truncate, self.sync]
         for i in range(STEPS):
             self.chance.choice(steps)(bytes([ord("A") + i]) * self.chance.choice([1, 4, 30]))
         libc.munmap(ctypes.c_void_p(self.at), MAPPED)

@@ -7,6 +7,7 @@ After each step the bystander must get the committed content, and the size of th
 import mmap
 import multiprocessing
 import os
+import socket
 import sys
 from multiprocessing.connection import Connection
 from pathlib import Path
@@ -44,9 +45,9 @@ def by_mapping(fd: int, size: int) -> bytes:
 
 
 def by_sendfile(fd: int, size: int) -> bytes:
-    with open(os.memfd_create("copy"), "rb") as copy:
-        os.sendfile(copy.fileno(), fd, 0, size)
-        return os.pread(copy.fileno(), size, 0)
+    near, far = socket.socketpair()
+    with near, far:
+        return far.recv(os.sendfile(near.fileno(), fd, 0, size), socket.MSG_WAITALL)
 
 
 def compare(path: Path, committed: bytes, with_pages: bool) -> None:

@@ -9,7 +9,6 @@ in the reference, and so must the final tree of each machine and of each watcher
 The manual makes these exceptions:
 - A program that is killed leaves a content that its file had at some moment, but no part of a new
   content.
-- That need not hold of writes to a mapping. So such a program only reads its mappings.
 - In a process with threads, open files that each have their own O_TRUNC do not mix. puts.py has
   those, so here a program has either threads or several such files.
 - A watcher's stat can change the end that lseek finds. So a program that is watched does not seek.
@@ -123,11 +122,10 @@ class Program:
             return
         if not opened.mapped and self.trial.can_map:
             self.call("end", fd, by_any=False, watched=False)  # as programs do before they map
-            self.call("mmap", fd, fd, "s", READ_MAX, by_any=False, watched=False)
+            self.call("mmap", fd, fd, "r", READ_MAX, by_any=False, watched=False)
             opened.mapped = True
         if opened.mapped:
-            calls = [("mwrite", fd, at, word)] * (not self.killed) + [("mread", fd, at, len(word))]
-            self.call(*self.chance.choice(calls), by_any=False)
+            self.call("mread", fd, at, len(word), by_any=False)
 
     def close(self, fd: int, opened: Descriptor) -> None:
         if opened.mapped:

@@ -29,7 +29,7 @@ class Restarted(Program):
     ) -> None:
         super().__init__(seed, trial, stack)
         self.member = member
-        self.killed = True  # so it only reads its mappings
+        self.killed = True
         self.written: set[File | None] = set()  # since their last fsync
         self.emptied: set[File | None] = set()  # O_TRUNC on an empty file outlasts an fsync
         self.mapped: set[File | None] = set()

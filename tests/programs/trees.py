@@ -35,7 +35,7 @@ def can_map(tree: str) -> bool:
     with tempfile.NamedTemporaryFile(dir=tree, buffering=0) as file:
         file.write(OLD)
         try:
-            mmap.mmap(file.fileno(), 0).close()
+            mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ).close()
         except OSError as error:
             assert error.errno == errno.ENODEV, error
             return False

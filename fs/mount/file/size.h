@@ -21,7 +21,7 @@ enum size_for {
 /* The size to put into an answer. `size` is what the caller would be told on its own account. */
 int64_t size_to_tell(struct inode *in, int64_t size, enum size_for whom);
 /* The size that the mappings of a file need, at least `size`. A smaller one would make the kernel
- * drop pages, also changed ones, and end the programs that use them by SIGBUS. */
+ * drop pages, and end the programs that use them by SIGBUS. */
 int64_t size_of_pages(const struct inode *in, int64_t size);
 /* Whether the kernel has the size of the lock's holder for certain. */
 bool size_is_taken(struct inode *in, int64_t committed);

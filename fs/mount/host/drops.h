@@ -1,9 +1,9 @@
 /* Makes the kernel drop the pages of a file, for the threads that apply commands.
  *
- * The kernel writes changed pages back before it drops them. But it writes none while a truncation
- * of that file waits for its answer. If the truncation waits for a command, both would wait for
- * ever, and the member would apply nothing any more. So a drop runs on a thread of its own. Its
- * caller waits for it, but not behind such a truncation. */
+ * A page can be changed although we refuse that (tree/splice.h). The kernel writes it back before
+ * the drop, but not while a truncation of that file waits for its answer. If the truncation waits
+ * for a command, the member would apply nothing any more. So a drop runs on a thread of its own.
+ * Its caller waits for it, but not behind such a truncation. */
 #ifndef QFS_FS_DROPS_H
 #define QFS_FS_DROPS_H
 

@@ -40,15 +40,10 @@ static bool begin_telling(struct fs *fs)
 
 bool kernel_drop_file(struct fs *fs, fuse_ino_t node)
 {
-    return kernel_drop_range(fs, node, 0, 0);
-}
-
-bool kernel_drop_range(struct fs *fs, fuse_ino_t node, off_t off, off_t size)
-{
     assert(!kernel_is_loop());
     if (!begin_telling(fs))
         return false;
-    fuse_lowlevel_notify_inval_inode(fs->se, node, off, size);
+    fuse_lowlevel_notify_inval_inode(fs->se, node, 0, 0);
     atomic_fetch_sub(&fs->n_telling, 1);
     return true;
 }

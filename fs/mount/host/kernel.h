@@ -12,11 +12,9 @@
 void kernel_drop_attributes(struct fs *fs, fuse_ino_t node);
 bool kernel_knows(struct fs *fs, fuse_ino_t node); /* the same, and tells whether the kernel has the node */
 /* Drops its attributes and the pages of its mappings. Not on the FUSE loop, nor where the loop
- * waits for this thread: the kernel first writes changed pages back, which are requests. The
+ * waits for this thread: the kernel waits for pages that are being read or written. The
  * threads that apply commands use drops_file instead. False: it is after kernel_let_go. */
 bool kernel_drop_file(struct fs *fs, fuse_ino_t node);
-/* The same, but only for the pages that have any of `size` bytes at `off`. 0 bytes: up to the end. */
-bool kernel_drop_range(struct fs *fs, fuse_ino_t node, off_t off, off_t size);
 /* Drops a name. Not on the FUSE loop, either: the kernel locks the directory, and whoever has
  * locked it may be waiting for an answer. */
 void kernel_drop_name(struct fs *fs, fuse_ino_t dir, const char *name, size_t len);
@@ -28,7 +26,7 @@ void kernel_drop_name(struct fs *fs, fuse_ino_t dir, const char *name, size_t le
  * no program has the file open for reading. */
 void kernel_raise_size(struct fs *fs, fuse_ino_t node, int64_t size, uint8_t byte);
 
-/* The loop wants to read no more requests, although the mount stays. From now on the four functions
+/* The loop wants to read no more requests, although the mount stays. From now on the three functions
  * above do nothing, or they would wait for ever. False: one is at work, so the loop has to go on. */
 bool kernel_let_go(struct fs *fs);
 
