@@ -35,7 +35,7 @@ packages_of_ci=(libhttp-parser-dev liblz4-dev linux-libc-dev-arm64-cross linux-l
     man-db groff-base bash-completion zsh fish make patch systemd libarchive-tools cpio xz-utils
     qemu-system-x86 xfsprogs btrfs-progs prometheus nginx faketime iptables psmisc mmdebstrap
     golang-go nodejs default-jre-headless ca-certificates-java gawk mawk patchelf nftables
-    sudo haproxy tinyproxy-bin lld ripgrep tinycdb tdb-tools gdbmtool mmdb-bin)
+    ansible-core sudo haproxy tinyproxy-bin lld ripgrep tinycdb tdb-tools gdbmtool mmdb-bin)
 if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
     packages_of_ci+=(libfuse2 libraft-dev)
 else
