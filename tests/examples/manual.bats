@@ -19,8 +19,8 @@ load ../lib/manual
         tokens.md#create-a-token tokens.md#publish-a-git-checkout \
         follow.md#copy-the-files-once follow.md#keep-them-up-to-date \
         'host1# quorumfs rollout /mnt/q/nginx | grep "1 runs it"' \
-        tokens.md#have-a-bad-change-undone tokens.md#read-and-write-single-keys \
-        tokens.md#rotate-or-revoke-a-token
+        tokens.md#have-a-bad-change-undone tokens.md#show-drift-and-keep-a-hotfix \
+        tokens.md#read-and-write-single-keys tokens.md#rotate-or-revoke-a-token
 }
 
 # bats test_tags=slow

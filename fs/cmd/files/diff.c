@@ -41,8 +41,7 @@ static int take_words(struct client *c, struct diff_words *out)
         access(words[0], F_OK) == 0)
         return client_usage(c,
                             "bad revision \"%s\": to compare it with the tree, use quorumfs "
-                            "publish SRC DEST --dry-run, or diff -ru on the mount or on a copy "
-                            "from quorumfs follow --once --plain",
+                            "publish SRC DEST --dry-run --patch",
                             words[0]);
     if (c->n_words < 3)
         return 0;

@@ -45,15 +45,17 @@ static int is_more_than_touch(const struct since *s, const struct event *e, bool
 static int check_event(const struct since *s, const struct event *e)
 {
     const bool is_attrib = !strcmp(e->what, "attrib");
-    bool replaces =
-        is_ours(s, e->path, !is_attrib) || (e->old_path && is_ours(s, e->old_path, true));
+    bool replaces = is_ours(s, e->path, !is_attrib && strcmp(e->what, "mkdir") != 0) ||
+                    (e->old_path && is_ours(s, e->old_path, true));
     int status = 0;
 
     if (replaces && is_attrib && !s->counts_touch)
         status = is_more_than_touch(s, e, &replaces);
     if (status || !replaces)
         return status;
-    return client_fail(s->k->c, "revision %" PRId64 " has changed \"%s\" since", e->rev, e->path);
+    client_explain(s->k->c, "%srevision %" PRId64 " has changed \"%s\" since",
+                   s->is_condition ? "nothing was changed: " : "", e->rev, e->path);
+    return s->is_condition ? CLIENT_EXIT_CONDITION : OPTS_EXIT_FAILED;
 }
 
 /* The earlier command may have removed any file that the source lacks. An empty directory does not

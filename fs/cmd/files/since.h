@@ -11,6 +11,7 @@ struct since {
     const char *path;  /* in the tree */
     int64_t rev;       /* the last revision that is not looked at */
     bool counts_touch; /* a new time alone is a change */
+    bool is_condition; /* a change gives CLIENT_EXIT_CONDITION, so that a script can tell it */
 };
 
 /* Fails if a revision up to `last` has changed one of the command's names. Others, such as

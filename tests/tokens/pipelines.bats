@@ -1,0 +1,153 @@
+#!/usr/bin/env bats
+# What a pipeline needs of publish and diff, on a mount and with a token.
+# shellcheck disable=SC2016,SC2153,SC2154
+load ../lib/harness
+load ../lib/cluster
+load ../lib/commands
+load ../lib/readers
+load tokens
+
+setup_file() { cluster_file 1 && allow_log 'parts: |control: '; }
+teardown_file() { cluster_file_end; }
+teardown() { leave_token_test; }
+
+setup() {
+    enter_token_test
+    quorumfs token create "$T" --publish app -o token --mount "$M1" 2>/dev/null
+}
+
+q() {
+    case $way in
+    mount) quorumfs "$1" --mount "$M1" "${@:2}" ;;
+    token) QUORUMFS_TOKEN_FILE=$S/token quorumfs "$@" ;;
+    esac
+}
+
+# by_each_way FUNCTION: it finds src/{a,d/b} published as app, in the revision $base.
+by_each_way() {
+    local way base
+    for way in mount token; do
+        echo "by a $way:"
+        rm -rf "$M1/app" src && mkdir -p src/d && echo 1 | tee src/a >src/d/b
+        base=$(q publish src app --json | json 'j["revision"]')
+        "$1"
+    done
+}
+
+status_of() { "$@" >out 2>err && echo 0 || echo $?; }
+
+hotfixes() {
+    local fix before
+    for fix in 'echo fix >a' 'sed -i s/1/fix/ d/b' 'rm a' 'echo fix >new' 'chmod 600 a' 'mv d e' \
+        'mkdir new' 'rm -r ../app'; do
+        base=$(q publish src app --json | json 'j["revision"]')
+        (cd "$M1/app" && eval "$fix")
+        before=$(<"$M1/.quorum/revision")
+        ends_with 5 'nothing was changed: revision' q publish src app --if-revision "$base"
+        ends_with 5 'has changed' q publish src app --if-revision "$base" -n --exit-code
+        same "revision after $fix" "$(<"$M1/.quorum/revision")" "$before"
+        q publish src app --if-revision "$before"
+        diff -r src "$M1/app"
+    done
+}
+
+@test "--if-revision undoes no newer change of any kind" { by_each_way hotfixes; }
+
+bystanders() {
+    echo 2 | tee src/d/b >"$M1/app/d/b"
+    touch "$M1/app/a"
+    echo mine >"$M1/app/local"
+    echo elsewhere >"$M1/other"
+    q put app/beat up --ttl 1h
+    echo 2 >src/a
+    q publish src app --if-revision "$base" --exclude local
+    same 'what is there' "$(cat "$M1"/app/{a,local,beat})" $'2\nmine\nup'
+    q publish src app --if-revision "$base" --exclude local | grep 'nothing differs'
+}
+
+@test "a change that it would keep does not stop it, nor does its own repetition" {
+    by_each_way bystanders
+}
+
+numbers() {
+    echo 2 >src/a
+    ends_with 5 '"app" exists' q publish src app --if-revision 0
+    ends_with 2 'the newest revision is' q publish src app --if-revision $((base + 100))
+    ends_with 2 if-revision q publish src app --if-revision ''
+    q publish src app/new --if-revision 0
+    quorumfs compact "$(<"$M1/.quorum/revision")" --mount "$M1"
+    same 'status without the history' "$(status_of q publish src app --if-revision "$base")" 1
+    holds "$M1/app/a" '1\n'
+}
+
+@test "0 asks for a new DEST, and a revision that cannot be judged changes nothing" {
+    by_each_way numbers
+}
+
+race() {
+    local n jobs=()
+    for n in $(seq 8); do
+        mkdir -p "src$n" && echo "racer $n" >"src$n/a"
+        q publish "src$n" app --if-revision "$base" --max-delete 9 >/dev/null 2>&1 3>&- &
+        jobs+=("$!")
+    done
+    for n in "${jobs[@]}"; do wait "$n" && echo 0 || echo $?; done >statuses
+    same statuses "$(sort statuses | xargs)" '0 5 5 5 5 5 5 5'
+    jobs=()
+    for n in $(seq 32); do
+        q publish src "app/new/parent/$n" >/dev/null 3>&- &
+        jobs+=("$!")
+    done
+    for n in "${jobs[@]}"; do wait "$n"; done
+    same copies "$(cat "$M1"/app/new/parent/*/a | wc -l)" 32
+}
+
+@test "of pipelines with one revision one wins, and those into one new parent all do" {
+    by_each_way race
+}
+
+messages() {
+    local message
+    message=$(printf 'subject\n\nx' && printf 'é%.0s' {1..400})
+    echo 2 >src/a
+    q publish src app -m "$message"
+    same bytes "$(q log app -n 1 --json | json 'len(j["message"].encode()), j["message"][-1]')" '254 é'
+    q put app/a 3 -m "$message"
+    q rollback app "$base" -m "$message" --now
+}
+
+@test "a long message is cut between two characters" { by_each_way messages; }
+
+exit_codes() {
+    same 'equal copy' "$(status_of q publish src app -n --exit-code)" 0
+    same 'equal revisions' "$(status_of q diff "$base" app --exit-code)" 0
+    echo drift >"$M1/app/a"
+    same drift "$(status_of q publish src app -n --exit-code)$(<err)" 1
+    same 'drift as JSON' "$(status_of q publish src app -n --exit-code --json)" 1
+    same 'drift without the option' "$(status_of q publish src app -n)" 0
+    same diff "$(status_of q diff "$base" app --exit-code)$(<err)" 1
+    same 'diff as JSON' "$(status_of q diff app --exit-code --json)" 1
+    ends_with 2 'cannot read' q publish missing app -n --exit-code
+    ends_with 2 missing q diff "$base" app/missing --exit-code
+    same 'a full disk' "$(q diff "$base" app --exit-code >/dev/full || echo $?)" 2
+    ends_with 2 'needs --dry-run' q publish src app --exit-code
+    ends_with 2 'needs --dry-run' q publish src app -p
+    echo 1 >"$M1/app/a"
+    same 'a change that was taken back' "$(status_of q diff "$base" app --exit-code)" 0
+}
+
+@test "--exit-code gives 1 for a difference, and more for an error" { by_each_way exit_codes; }
+
+preview() {
+    rm -rf copy && mkdir copy && cp -r "$M1/app" copy
+    echo 2 >src/a && chmod 755 src/a && rm -r src/d && mkdir src/e && echo 3 >src/e/c
+    ln -s a src/link
+    q publish src app -n -p >patch
+    same revision "$(<"$M1/.quorum/revision")" "$base"
+    (cd copy && git apply ../patch)
+    diff -r src copy/app
+    test -x copy/app/a
+    q publish src app/new/parent -n -p | grep -x '+3'
+}
+
+@test "-n -p shows the contents, as a patch that git applies" { by_each_way preview; }
