@@ -81,3 +81,14 @@ teardown() { leave_test; }
     "$PROGRAM" publish theirs copy --owner 77:77
     same "the copy's owner" "$(stat -c %u copy/secret)" 77
 }
+
+@test "a mapping of a read-only descriptor works, and one with O_RDWR is refused" {
+    needs_shared_mappings
+    allow_log 'cannot be written through a shared mapping'
+    put f value
+    python3 -c 'import mmap; f = open("f"); assert mmap.mmap(f.fileno(), 0, prot=mmap.PROT_READ)[0]'
+    run python3 -c 'import mmap; f = open("f", "r+"); mmap.mmap(f.fileno(), 0)[0] = 33'
+    same status "$status" $((128 + $(kill -l BUS)))
+    expect_log '/f" cannot be written through a shared mapping, so a hidden process'
+    holds f value
+}
