@@ -244,13 +244,12 @@ os.close(fd)' "$1"
     A flock 3 x
     touch "$QFS_ROOT/commits"
     A ftruncate 3 1
-    A ftruncate 4 2
-    A ftruncate 3 3 # cannot be sent before the first one is committed
-    actor_begin A ftruncate 5 4
-    wait_until 10 eval 'grep -q request_wait "/proc/${ACTOR_PID[A]}/wchan" || read -t 0 -u "${ACTOR_OUT[A]}"'
-    cat "$MNT/.quorum/metrics" >/dev/null # the member has read A's request by now
+    actor_begin A ftruncate 4 2
+    actor_waits A # for the commit of the first one
     rm "$QFS_ROOT/commits"
     actor_end A
+    A ftruncate 3 3
+    A ftruncate 5 4
     A flock 3 u
     same size "$(stat -c %s f)" 4
 }

@@ -94,10 +94,14 @@ END
     B lock 3 w 2 0
     touch "$S/hold"
     A pwrite 3 0 1
-    B ftruncate 3 10
+    actor_begin B ftruncate 3 10
+    actor_waits B
     A mread 0 0 1
     same "the byte" "$(said)" 1
     rm "$S/hold"
+    actor_end B
+    A mread 0 0 1
+    same "the byte afterwards" "$(said)" 1
     actors_end
     usual_daemon
 }

@@ -22,8 +22,8 @@ enum operation {
     OP_N
 };
 
-/* What comes before the operation. All but FIRST_NOTHING and FIRST_SEND also wait for commits that
- * their writer does not wait for. */
+/* What comes before the operation. All but FIRST_NOTHING also wait for commits that their writer
+ * does not wait for. */
 enum rule_first {
     FIRST_NOTHING,
     FIRST_UNASKED, /* only that */
@@ -31,7 +31,6 @@ enum rule_first {
     FIRST_APPENDS, /* it commits edits that only append */
     FIRST_OLD,     /* it commits edits of an old content */
     FIRST_COMMIT,  /* it commits all edits, except the call's own */
-    FIRST_SEND,    /* the same, but it waits only until they are sent */
 };
 
 /* What the operation itself does. */
