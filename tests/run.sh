@@ -34,7 +34,7 @@ packages_of_ci=(libhttp-parser-dev liblz4-dev linux-libc-dev-arm64-cross linux-l
     clang-format clang-tidy shellcheck shfmt black mypy pyflakes3 lintian dpkg-dev file
     man-db groff-base bash-completion zsh fish make patch systemd libarchive-tools cpio xz-utils
     qemu-system-x86 xfsprogs btrfs-progs prometheus nginx faketime iptables psmisc mmdebstrap
-    golang-go nodejs default-jre-headless ca-certificates-java gawk mawk patchelf nftables
+    golang-go nodejs default-jre-headless ca-certificates-java gawk mawk patchelf nftables vsftpd
     ansible-core sudo haproxy tinyproxy-bin lld ripgrep tinycdb tdb-tools gdbmtool mmdb-bin)
 if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
     packages_of_ci+=(libfuse2 libraft-dev)

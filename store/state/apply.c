@@ -105,6 +105,13 @@ static int name_add(struct buf *names, const void *name, size_t len, struct stor
     return buf_append(names, name, len);
 }
 
+static bool has_news(const struct store_command *cmd, uint32_t flag)
+{
+    const struct store_op *op = cmd->ops;
+
+    return cmd->n_ops && (op->kind == STORE_OP_COMMIT || op->kind == STORE_OP_CREATE) && (op->flags & flag);
+}
+
 int change_add(struct store *s, struct txn *t, int op, const struct node *n, const struct store_bytes *content)
 {
     struct changes *list = &s->changes;
@@ -115,7 +122,8 @@ int change_add(struct store *s, struct txn *t, int op, const struct node *n, con
         return err;
     c = &list->list[list->n];
     *c = (struct store_change){.rev = t->rev, .op = op, .ino = n->ino, .parent = n->parent, .member = t->cmd->member,
-                               .session = t->unasked ? 0 : t->cmd->session, .seq = t->unasked ? 0 : t->cmd->seq, .fenced = t->fenced};
+                               .session = t->unasked ? 0 : t->cmd->session, .seq = t->unasked ? 0 : t->cmd->seq, .fenced = t->fenced,
+                               .is_unfinished = has_news(t->cmd, STORE_UNFINISHED)};
     if (content && content->len) {
         c->size = (int64_t)content->len;
         c->last_byte = ((const uint8_t *)content->data)[content->len - 1];
@@ -129,6 +137,31 @@ int change_add(struct store *s, struct txn *t, int op, const struct node *n, con
     }
     if (!err)
         list->n++;
+    return err;
+}
+
+static int add_writer_done(struct store *s, uint64_t ino, uint64_t session, uint64_t seq)
+{
+    struct changes *list = &s->changes;
+    const int err = ARRAY_RESERVE(list->list, list->cap, list->n + 1);
+
+    if (!err)
+        list->list[list->n++] = (struct store_change){.rev = s->st.rev, .op = STORE_WRITER_DONE, .ino = ino, .session = session, .seq = seq};
+    return err;
+}
+
+/* Adds the writers that a successful command has ended. Its life events begin at `first_life`. */
+static int add_writers_done(struct store *s, const struct store_command *cmd, uint64_t result, size_t first_life)
+{
+    int err = 0;
+
+    if (has_news(cmd, STORE_FINISHED) && cmd->ops->ino)
+        return add_writer_done(s, cmd->ops->ino, cmd->session, cmd->seq);
+    if (cmd->n_ops && cmd->ops->kind == STORE_OP_LAPSE)
+        return add_writer_done(s, 0, result, 0);
+    for (size_t i = first_life; !err && i < s->events.n_lives; i++)
+        if (s->events.lives[i].kind == STORE_LIFE_SESSION_GONE)
+            err = add_writer_done(s, 0, s->events.lives[i].id, 0);
     return err;
 }
 
@@ -297,6 +330,7 @@ static bool well_formed(const struct store_command *cmd)
 static int apply_command(struct store *s, uint64_t index, uint64_t term, const struct store_command *cmd)
 {
     struct txn t = {.cmd = cmd, .rev = s->st.rev + 1, .index = index, .term = term, .written_before = s->st.written};
+    const size_t n_lives = s->events.n_lives;
     struct store_result r;
     uint64_t ino = 0;
     int err = session_admits(s, cmd, &t.by_reader);
@@ -312,7 +346,9 @@ static int apply_command(struct store *s, uint64_t index, uint64_t term, const s
         s->st.rev = t.rev;
     r.ino = ino;
     r.rev = t.token ? t.token : s->st.rev;
-    err = session_keep(s, cmd, &r);
+    err = r.err ? 0 : add_writers_done(s, cmd, ino, n_lives);
+    if (!err)
+        err = session_keep(s, cmd, &r);
     return err ? err : result_add(s, &r);
 }
 
@@ -523,7 +559,7 @@ static void mark_local(struct changes *changes, const struct store_sink *sink)
         struct store_change *c = &changes->list[i];
         const bool same_command = i > 0 && c[-1].session == c->session && c[-1].seq == c->seq;
 
-        c->is_local = same_command ? c[-1].is_local : c->session && sink->is_local(sink->data, c->session, c->seq);
+        c->is_local = same_command ? c[-1].is_local : c->seq && sink->is_local(sink->data, c->session, c->seq);
     }
 }
 

@@ -366,6 +366,8 @@ static void on_changed(void *data, const struct store_change *c, size_t n)
         bool keeps_name = (c[i].op == STORE_EV_PUT && !c[i].made) || c[i].op == STORE_EV_ATTRIB;
         bool named = is_named(run, c[i].parent, c[i].name) && (!c[i].old_parent || is_named(run, c[i].old_parent, c[i].old_name));
 
+        if (c[i].op == STORE_WRITER_DONE)
+            continue;
         if (!named && !(keeps_name && is_touched(run, c[i].ino)))
             FAIL("inode %" PRIu64 " in %" PRIu64 " has changed, and no entry said so", c[i].ino, c[i].parent);
         if (!named && store_ino_kind(c[i].ino) == STORE_DIR && !is_touched(run, store_rights_key(c[i].ino)))

@@ -181,16 +181,18 @@ hold_close() {
 
 @test "a watcher with IN_EXCL_UNLINK hears of each commit of a file whose name was missed" {
     within 60 python3 - "$T" <<'END'
-import ctypes, os, subprocess, sys
-folder, IN_CLOSE_WRITE, IN_EXCL_UNLINK = sys.argv[1], 0x8, 0x4000000
+import ctypes, os, select, subprocess, sys
+folder, IN_MODIFY, IN_EXCL_UNLINK = sys.argv[1], 0x2, 0x4000000
 libc = ctypes.CDLL(None)
 events = libc.inotify_init()
-assert libc.inotify_add_watch(events, folder.encode(), IN_CLOSE_WRITE | IN_EXCL_UNLINK) > 0
+assert libc.inotify_add_watch(events, folder.encode(), IN_MODIFY | IN_EXCL_UNLINK) > 0
 for name, commits in ("closed", [os.close]), ("synced", [os.fsync, os.close]):
     fd = os.open(f"{folder}/{name}", os.O_WRONLY | os.O_CREAT)
     subprocess.run(["ls", folder], check=True, start_new_session=True)
     for commit in commits:
         os.write(fd, b"more")
+        while select.select([events], [], [], 0)[0]:
+            os.read(events, 4096)
         commit(fd)
         assert name.encode() in os.read(events, 4096)
 END

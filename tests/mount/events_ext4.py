@@ -5,21 +5,25 @@ and of its files hears all kinds of events, and never looks at a file. The seque
 except for what ALLOWED lists.
 
 STEPS is a number of rounds, in each of which every write of WRITES runs once. Three rounds try each
-write on a missing, an empty and a full file. STEPS can also be "pauses", which runs PAUSES, or
-"planted", which shows the comparison each fault of PLANTED.
+write on a missing, an empty and a full file. STEPS can also be "pauses", which runs PAUSES and RESTS,
+or "planted", which shows the comparison each fault of PLANTED.
 """
 
+import fcntl
 import itertools
 import os
 import random
 import re
 import subprocess
 import sys
+import time
 from typing import Callable, Iterator, NamedTuple
 
 from events_watch import KINDS, Inotify, wait_until_told
 
 # ---- The writes ----
+
+REST_S = 1.3  # a little more than the rest after which a locked file is committed
 
 
 class Step(NamedTuple):
@@ -90,6 +94,39 @@ def close_before_child(path: str, pause: Callable[[], None]) -> None:
         pause()
 
 
+def write_under_lock(path: str, pause: Callable[[], None]) -> None:
+    fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o644)
+    fcntl.lockf(fd, fcntl.LOCK_EX)
+    pause()
+    os.write(fd, b"text\n")
+    os.close(fd)
+
+
+def write_and_unlock(path: str, _: Callable[[], None]) -> None:
+    fd = overwrite(path, os.O_APPEND)
+    fcntl.flock(fd, fcntl.LOCK_EX)
+    os.write(fd, b"more\n")
+    fcntl.flock(fd, fcntl.LOCK_UN)
+    os.close(fd)
+
+
+def rest_under_lock(path: str, pause: Callable[[], None]) -> None:
+    fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
+    fcntl.flock(fd, fcntl.LOCK_EX)
+    os.write(fd, b"text\n")
+    time.sleep(REST_S)
+    pause()
+    os.close(fd)
+
+
+def rename_while_open(path: str, pause: Callable[[], None]) -> None:
+    fd = overwrite(f"{path}.new")
+    os.replace(f"{path}.new", path)
+    pause()
+    os.write(fd, b"more\n")
+    os.close(fd)
+
+
 def sync_and_pause(path: str, pause: Callable[[], None]) -> None:
     fd = overwrite(path)
     os.fsync(fd)
@@ -107,12 +144,17 @@ CALLS: dict[str, Callable[[str, Callable[[], None]], None]] = {
     "append, fdatasync, append, fdatasync, close": append_and_sync_twice,
     "two writes with O_SYNC": write_with_o_sync,
     "write, fsync, close, rename": sync_and_replace,
+    "lock, pause, write, close": write_under_lock,
+    "write, lock, write, unlock, close": write_and_unlock,
+    "lock, write, rest, close": rest_under_lock,
+    "write, rename, pause, write, close": rename_while_open,
     "close, and a child closes": lambda path, _: close_before_child(path, lambda: None),
     "close, pause, and a child closes": close_before_child,
     "write, fsync, pause, close": sync_and_pause,
 }
 # These last as long as the daemon waits for the kernel's own IN_CLOSE_WRITE.
 PAUSES = ["close, pause, and a child closes", "write, fsync, pause, close"]
+RESTS = ["lock, write, rest, close"]
 MAKERS = {"missing": "rm -f $f", "empty": ": >$f", "full": "echo text >$f"}
 REPLACERS = [
     "mv $f $g",
@@ -120,6 +162,7 @@ REPLACERS = [
     "sed -i s/e/a/ $f",
     "cat $source >$f && sed -i s/e/a/ $f",
     "write, fsync, close, rename",
+    "write, rename, pause, write, close",
 ]
 WRITES = [
     *MAKERS.values(),
@@ -149,7 +192,7 @@ WRITES = [
     "flock $f true",
     "mkdir directory && mv directory $f.d && rmdir $f.d",
     "ln -sf $f link",
-    *(write for write in CALLS if write not in PAUSES + REPLACERS),
+    *(write for write in CALLS if write not in PAUSES + RESTS + REPLACERS),
 ]
 NAMES = ["a", "b", "c", "d"]
 
@@ -323,7 +366,7 @@ def main(on_mount: str, on_ext4: str, seed: str, steps: str) -> bool:
     if steps == "planted":
         return finds_planted_faults(mount, ext4)
     if steps == "pauses":
-        return compare(steps_of(PAUSES, 1, ext4, chance), mount, ext4)
+        return compare(steps_of(PAUSES + RESTS, 1, ext4, chance), mount, ext4)
     return compare(steps_of(WRITES, int(steps), ext4, chance), mount, ext4)
 
 

@@ -30,7 +30,7 @@ static void forget_directories(struct fs *fs, const struct store_change *changes
     uint64_t parent = 0;
 
     for (const struct store_change *c = changes; c < changes + n; c++) {
-        if (c->op == STORE_EV_PUT && !c->made)
+        if ((c->op == STORE_EV_PUT && !c->made) || c->op == STORE_WRITER_DONE)
             continue;
         if (store_ino_kind(c->ino) == STORE_DIR)
             kernel_drop_attributes(fs, c->ino);

@@ -70,9 +70,10 @@ void replay_hold_node(struct fs *fs, struct pending_hold *hold, fuse_ino_t node)
 void replay_let_go(struct fs *fs, struct pending_hold *hold);
 /* A commit of an open file of this mount. commit/notify.h decides what it needs. */
 struct replay_commit {
-    uint64_t file; /* any number that names the open file; 0: that has been released */
+    uint64_t file; /* any number that names the open file; 0: its IN_CLOSE_WRITE will not serve */
     uint64_t ino;
     int64_t rev;
+    bool is_unfinished;      /* it gets no IN_CLOSE_WRITE */
     bool is_told_again;      /* it gets another IN_MODIFY */
     const char *missed_name; /* then this name in `parent` gets another IN_CREATE before; or NULL */
     uint64_t parent;
@@ -81,6 +82,8 @@ struct replay_commit {
 /* Causes those events. IN_CLOSE_WRITE follows too, unless the open file is released soon: the kernel
  * sends its own then. */
 void replay_committed(struct fs *fs, const struct replay_commit *commit);
+/* True: a commit of the open file is being told again, and `close` is answered after that. */
+bool replay_keeps_close(struct fs *fs, uint64_t file, fuse_req_t close);
 void replay_released(struct fs *fs, uint64_t file);
 /* Whether inotify is still to be told that the inode is deleted. Until then it must not look
  * deleted, or watchers would hear of it too early. */

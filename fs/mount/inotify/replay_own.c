@@ -1,10 +1,10 @@
 /* Events for commits of this mount, besides those of the kernel. commit/notify.h decides which
  * commits are told again. This file causes those events, and sees to it that IN_CLOSE_WRITE follows
- * each commit.
+ * each commit that is not unfinished.
  *
  * - A close waits until its events have been told. The kernel's IN_CLOSE_WRITE then comes last.
- * - Other commits that are told again get IN_MODIFY and IN_CLOSE_WRITE. They wait in `silent`, one
- *   for each file, so that a busy writer causes few calls of the replayer.
+ * - Other commits that are told again wait in `silent`, one for each file, so that a busy writer
+ *   causes few calls of the replayer. They get IN_CLOSE_WRITE only if the kernel's will not serve.
  * - A file that is closed again and again goes that way too, and waits until it is quiet. Until
  *   then the kernel's IN_MODIFY for each write also follows the commit before it.
  * - The kernel sends IN_CLOSE_WRITE only when the open file ends. A commit waits for that in
@@ -26,17 +26,25 @@ enum {
 #define SILENT_PACE_NS (5 * MS)  /* between two rounds: writers must not suffer */
 #define RELEASE_NS (250 * MS)    /* writers pause between fsync and close, but seldom so long */
 #define QUIET_NS (50 * MS)       /* a file is quiet after so long without a close */
-#define PUT_OFF_NS (500 * MS)    /* at most, since writes to a mapping cause no IN_MODIFY */
+#define PUT_OFF_NS (500 * MS)    /* at most */
 #define CLOSE_WAIT_NS (100 * MS) /* a close waits at most so long for the replayer */
 
-/* ---- Commits that get IN_MODIFY and IN_CLOSE_WRITE ---- */
+/* ---- Commits that are told in rounds ---- */
 
-static void add_silent(struct replay *r, uint64_t ino, int64_t rev, int64_t applied_ns)
+static struct replay_silent *silent_of(const struct replay *r, uint64_t ino)
 {
     struct replay_silent *s;
 
     HASH_FIND(hh, r->silent, &ino, sizeof ino, s);
+    return s;
+}
+
+static void add_silent(struct replay *r, uint64_t ino, int64_t rev, enum replay_kind kind)
+{
+    struct replay_silent *s = silent_of(r, ino);
+
     if (s) {
+        s->kind = kind == REPLAY_CONTENT ? kind : s->kind;
         s->rev = rev > s->rev ? rev : s->rev;
         r->stats.superseded++;
         return;
@@ -46,7 +54,8 @@ static void add_silent(struct replay *r, uint64_t ino, int64_t rev, int64_t appl
         r->stats.failed++;
         return;
     }
-    *s = (struct replay_silent){.ino = ino, .rev = rev, .applied_ns = applied_ns};
+    *s = (struct replay_silent){
+        .ino = ino, .rev = rev, .applied_ns = clock_boottime_ns(), .kind = kind};
     HASH_ADD(hh, r->silent, ino, sizeof s->ino, s);
     if (!s->hh.tbl) {
         free(s);
@@ -70,13 +79,13 @@ static bool is_put_off(struct replay *r, const struct replay_silent *s, int64_t 
 {
     const struct inode *in = inode_find(r->fs, s->ino);
 
-    return in && in->is_closed_often && now_ns - in->closed_ns < QUIET_NS &&
-           now_ns - s->applied_ns < PUT_OFF_NS;
+    return s->kind == REPLAY_CONTENT && in && in->is_closed_often &&
+           now_ns - in->closed_ns < QUIET_NS && now_ns - s->applied_ns < PUT_OFF_NS;
 }
 
 static void tell_one(struct replay *r, struct replay_silent *s)
 {
-    const struct replay_item item = {.kind = REPLAY_CONTENT,
+    const struct replay_item item = {.kind = s->kind,
                                      .rev = s->rev,
                                      .applied_ns = s->applied_ns,
                                      .ino = s->ino,
@@ -120,20 +129,17 @@ static void await_release(struct replay *r, const struct replay_commit *commit, 
 {
     struct replay_closing *c = closing_of(r, commit->file);
 
-    if (c) {
-        c->rev = commit->rev;
-        return;
-    }
-    c = malloc(sizeof *c);
-    if (c) {
-        *c = (struct replay_closing){
-            .file = commit->file, .ino = commit->ino, .rev = commit->rev, .since_ns = now_ns};
+    if (!c && (c = malloc(sizeof *c))) {
+        *c = (struct replay_closing){.file = commit->file, .ino = commit->ino, .since_ns = now_ns};
         HASH_ADD(hh, r->closing, file, sizeof c->file, c);
     }
-    if (c && c->hh.tbl)
+    if (c && c->hh.tbl) {
+        c->rev = commit->rev;
+        c->holds_close = !commit->close && (commit->is_told_again || c->holds_close);
         return;
+    }
     free(c); /* memory is short, so it cannot wait for the release */
-    add_silent(r, commit->ino, commit->rev, now_ns);
+    add_silent(r, commit->ino, commit->rev, REPLAY_CONTENT);
 }
 
 static void end_closing(struct replay *r, struct replay_closing *c)
@@ -159,7 +165,7 @@ static void tell_closing(struct replay *r, int64_t now_ns)
     struct replay_closing *c;
 
     while ((c = r->closing) && closing_left_ns(c, now_ns) <= 0) {
-        add_silent(r, c->ino, c->rev, now_ns);
+        add_silent(r, c->ino, c->rev, REPLAY_CONTENT);
         end_closing(r, c);
     }
 }
@@ -201,7 +207,7 @@ static void answer_close(struct fs *fs, fuse_req_t req, int err, int64_t rev, ui
     if (req)
         fuse_reply_err(req, 0);
     if (fs->replay->running && !is_told(fs->replay, w))
-        add_silent(fs->replay, w->ino, w->rev, clock_boottime_ns());
+        add_silent(fs->replay, w->ino, w->rev, REPLAY_CONTENT);
     free(w);
 }
 
@@ -217,22 +223,22 @@ static bool is_closed_often(struct fs *fs, uint64_t ino, int64_t now_ns)
     return in->is_closed_often;
 }
 
-/* Tells IN_MODIFY, and answers the close after that. False: the close does not wait.
- *
- * A missed name gets IN_CLOSE_WRITE too. The kernel has dropped the name of the writer's open file,
- * so it keeps its own from watchers with IN_EXCL_UNLINK. */
+/* Tells IN_MODIFY, and answers the close after that. False: the close does not wait. */
 static bool tell_before_close(struct replay *r, const struct replay_commit *commit, int64_t now_ns)
 {
-    const struct replay_item item = {.kind = commit->missed_name ? REPLAY_CONTENT : REPLAY_MODIFY,
+    const struct replay_item item = {.kind = REPLAY_MODIFY,
                                      .rev = commit->rev,
                                      .applied_ns = now_ns,
                                      .ino = commit->ino,
                                      .parent = parent_of(r, commit->ino)};
     struct waiting_close *w =
         is_closed_often(r->fs, commit->ino, now_ns) ? NULL : malloc(sizeof *w);
+    struct replay_silent *earlier = silent_of(r, commit->ino);
 
     if (!w)
         return false;
+    if (earlier && earlier->kind == REPLAY_MODIFY) /* it must not come behind the close */
+        tell_one(r, earlier);
     *w = (struct waiting_close){commit->ino, commit->rev};
     replay__add(r, &item, "", 0, "", 0);
     until_wait(commit->close, &(struct until_call){.end_ns = close_end_ns,
@@ -271,8 +277,14 @@ static void tell_again(struct replay *r, const struct replay_commit *commit, int
     }
     if (commit->close)
         fuse_reply_err(commit->close, 0);
+    if (commit->is_unfinished || (commit->file && !commit->close)) {
+        add_silent(r, commit->ino, commit->rev, REPLAY_MODIFY);
+        if (!commit->is_unfinished)
+            await_release(r, commit, now_ns);
+        return;
+    }
     end_closing(r, closing_of(r, commit->file));
-    add_silent(r, commit->ino, commit->rev, now_ns);
+    add_silent(r, commit->ino, commit->rev, REPLAY_CONTENT);
 }
 
 void replay_committed(struct fs *fs, const struct replay_commit *commit)
@@ -286,9 +298,22 @@ void replay_committed(struct fs *fs, const struct replay_commit *commit)
     } else if (commit->is_told_again) {
         tell_again(r, commit, clock_boottime_ns());
         replay__dispatch(r);
-    } else if (commit->file) {
+    } else if (commit->file && !commit->is_unfinished) {
         await_release(r, commit, clock_boottime_ns());
     }
+}
+
+bool replay_keeps_close(struct fs *fs, uint64_t file, fuse_req_t close)
+{
+    const struct replay_closing *c = closing_of(fs->replay, file);
+
+    if (!c || !c->holds_close ||
+        !(silent_of(fs->replay, c->ino) || replay_queue_line(&fs->replay->queue, c->ino)))
+        return false;
+    replay_committed(
+        fs, &(struct replay_commit){
+                .file = file, .ino = c->ino, .rev = c->rev, .is_told_again = true, .close = close});
+    return true;
 }
 
 /* ---- The loop ---- */

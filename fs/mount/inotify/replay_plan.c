@@ -233,11 +233,12 @@ static int plan_kind(struct replay *r, const struct replay_item *item, struct pl
 {
     switch (item->kind) {
     case REPLAY_ATTRIB:
-        if (is_touched(r, item))
+        if (!item->is_unfinished && is_touched(r, item))
             p->kind = REPLAY_TOUCH;
         return plan_content(r, item, p);
     case REPLAY_TOUCH:
     case REPLAY_MODIFY:
+    case REPLAY_CLOSE:
     case REPLAY_CONTENT: return plan_content(r, item, p);
     case REPLAY_SIZE:
     case REPLAY_END: return 0;
@@ -246,7 +247,7 @@ static int plan_kind(struct replay *r, const struct replay_item *item, struct pl
     case REPLAY_FILE:
     case REPLAY_NAME: /* the kernel has told of the name when the local file was opened */
         if (replay__in_the_making(r, item->parent, item->name))
-            p->kind = REPLAY_CONTENT;
+            p->kind = item->kind == REPLAY_FILE ? REPLAY_CONTENT : REPLAY_MODIFY;
         break;
     case REPLAY_MKDIR:
     case REPLAY_SYMLINK: break;
@@ -268,7 +269,7 @@ static enum replayer_call call_of(enum replay_kind kind)
         [REPLAY_MKDIR] = REPLAYER_MKDIR, [REPLAY_SYMLINK] = REPLAYER_SYMLINK, [REPLAY_UNLINK] = REPLAYER_UNLINK,
         [REPLAY_RMDIR] = REPLAYER_RMDIR, [REPLAY_RENAME] = REPLAYER_RENAME, [REPLAY_EXCHANGE] = REPLAYER_EXCHANGE,
         [REPLAY_ATTRIB] = REPLAYER_ATTRIB, [REPLAY_TOUCH] = REPLAYER_TOUCH, [REPLAY_MODIFY] = REPLAYER_MODIFY,
-        [REPLAY_END] = REPLAYER_END, [REPLAY_SIZE] = REPLAYER_SIZE,
+        [REPLAY_CLOSE] = REPLAYER_CLOSE, [REPLAY_END] = REPLAYER_END, [REPLAY_SIZE] = REPLAYER_SIZE,
     };
 
     return calls[kind];
@@ -313,6 +314,7 @@ static int frame_add_own(struct replay_frame *f, const struct plan *p)
     case REPLAY_CONTENT:
     case REPLAY_TOUCH:
     case REPLAY_MODIFY:
+    case REPLAY_CLOSE:
     case REPLAY_ATTRIB: before = after = f->ino; break;
     case REPLAY_END:
     case REPLAY_SIZE:

@@ -172,7 +172,8 @@ static void unlink_all(struct replay_queue *q, struct replay_item *item)
 
 bool replay_item_changes_names(const struct replay_item *item)
 {
-    return item->kind != REPLAY_CONTENT && item->kind != REPLAY_ATTRIB && item->kind != REPLAY_MODIFY && item->kind != REPLAY_END;
+    return item->kind != REPLAY_CONTENT && item->kind != REPLAY_ATTRIB && item->kind != REPLAY_MODIFY && item->kind != REPLAY_CLOSE &&
+           item->kind != REPLAY_END;
 }
 
 static bool is_dir(uint64_t ino)

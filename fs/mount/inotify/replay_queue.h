@@ -32,7 +32,8 @@ enum replay_kind {
     REPLAY_RENAME,
     REPLAY_EXCHANGE,
     REPLAY_ATTRIB,
-    REPLAY_MODIFY,   /* a close waits for it: the kernel told of the writes too early, and will tell of the close */
+    REPLAY_MODIFY,   /* a content whose IN_CLOSE_WRITE comes later */
+    REPLAY_CLOSE,    /* that event alone */
     REPLAY_END,      /* a rename has replaced the file, and the kernel still counts its link */
     REPLAY_SIZE,     /* never in the queue: replay_size.c */
     REPLAY_TOUCH,    /* only in a plan: the time of a file was set */
@@ -64,6 +65,7 @@ struct replay_item {
     size_t bytes;             /* of memory */
     unsigned tries;           /* how often it has failed and was planned again */
     bool running;             /* replay_queue_take has given it out */
+    bool is_unfinished;       /* ATTRIB: its author still writes the file */
     bool is_merged;           /* CONTENT: it stands for an earlier one, too */
     bool done;                /* the kernel has been answered, and tells inotify */
     int64_t rests_ns;         /* since when it has had to wait for something else; 0: it has not */

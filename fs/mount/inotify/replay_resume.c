@@ -26,6 +26,10 @@ void replay__note_told(struct replay *r, bool leaves)
     struct notebook *book = r->fs->notebook;
     int64_t told;
 
+    pthread_mutex_lock(&r->lock);
+    if (book)
+        replay__writers_save(r, book);
+    pthread_mutex_unlock(&r->lock);
     if (!book || !r->running || r->stock ||
         (!leaves && r->queue.n + HASH_COUNT(r->silent) + HASH_COUNT(r->closing) > LOOK_MAX))
         return;
@@ -43,6 +47,7 @@ void replay__resume(struct replay *r)
 
     if (!book)
         return;
+    replay__writers_load(r, book);
     if (book->generation && book->told < r->changed) {
         r->resumed = r->changed;
         r->taken = r->mailed = book->told;
@@ -64,7 +69,7 @@ void replay__find_heirs(struct replay *r, const struct replay_mail *list)
             break;
         }
         changes[n++] = (struct store_change){.rev = m->rev,
-                                             .op = (int)m->op,
+                                             .op = m->op,
                                              .ino = m->ino,
                                              .parent = m->parent,
                                              .name = {m->names, m->name_len},

@@ -25,6 +25,8 @@ int __wrap_fuse_req_getgroups(fuse_req_t req, int size, gid_t list[]);
 int __wrap_replica_writable(struct replica *r);
 void __wrap_replica_glance(struct replica *r, struct store_glance *out);
 void __wrap_replay_committed(struct fs *f, const struct replay_commit *commit);
+bool __wrap_replay_keeps_close(struct fs *f, uint64_t file, fuse_req_t close);
+void __wrap_pending_submit_patiently(struct fs *f, struct store_command *cmd);
 pid_t __wrap_proc_session(pid_t tid);
 pid_t __wrap_proc_tgid(pid_t tid);
 bool __wrap_proc_is_in(pid_t tid, pid_t tgid);
@@ -95,6 +97,18 @@ void __wrap_replay_committed(struct fs *f, const struct replay_commit *commit)
     (void)f;
     if (commit->close)
         __wrap_fuse_reply_err(commit->close, 0);
+}
+
+bool __wrap_replay_keeps_close(struct fs *f, uint64_t file, fuse_req_t close)
+{
+    (void)f, (void)file, (void)close;
+    return false;
+}
+
+void __wrap_pending_submit_patiently(struct fs *f, struct store_command *cmd)
+{
+    (void)f;
+    assert_int_equal(cmd->ops->flags, STORE_FINISHED);
 }
 
 pid_t __wrap_proc_session(pid_t tid)
