@@ -264,18 +264,18 @@ def long_queue() -> None:
 
 
 def hidden_in_long_queue() -> None:
-    """Keys that a user may not read do not count for it, until it may."""
+    """A user is told no leader while an earlier key is hidden from it."""
     os.mkdir("l", 0o755)
     os.mkdir("l/hidden", 0o755)
     names = put_many(400, "l/hidden/{:03}")
     os.chmod("l/hidden", 0o700)
-    with as_nobody():
-        expect("nobody", json.load(send("election/leader", LOCK))["error"], "election: no leader")
     put(["l/open"])
     with as_nobody():
-        observed = send("election/observe", LOCK)
-    expect("observed", name_of(json.loads(observed.readline())["result"]["kv"]), "l/open")
+        error = json.load(send("election/leader", LOCK))["error"]
+    expect("nobody", error, "etcdserver: permission denied")
     os.chmod("l/hidden", 0o755)
+    with as_nobody():
+        observed = send("election/observe", LOCK)
     expect("observed", name_of(json.loads(observed.readline())["result"]["kv"]), names[0])
 
 

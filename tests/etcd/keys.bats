@@ -64,7 +64,7 @@ entries() { find . -mindepth 1 | wc -l; }
 @test "a long queue hands its lock on in order, while callers leave and join" { crowds long_queue; }
 
 # bats test_tags=slow
-@test "the leader of a long queue is the first key that the user may read" {
+@test "the leader of a long queue is denied while the user may not read its first key" {
     chmod 755 .
     crowds hidden_in_long_queue
 }

@@ -324,6 +324,10 @@ def unlisted() -> None:
     put(["a"])
     shell("mkdir -m 700 empty hidden; echo v >hidden/f; chown 65534 .")
     expect_denied({"a range": ("kv/range", ALL), "a delete": ("kv/deleterange", ALL)})
+    probes = [
+        {**ALL, end: b64(f"{PREFIX}hidden/{name}")} for end in ALL for name in ("a", "z", "d/e")
+    ]
+    expect_denied({f"no hint of a name by {probe}": ("kv/range", probe) for probe in probes})
     shell("test -e a; rm hidden/f; chmod 600 a")
     with as_nobody():
         expect("deleted without being read", call("kv/deleterange", ALL)["deleted"], "1")

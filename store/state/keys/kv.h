@@ -108,6 +108,10 @@ struct kv_guard { /* checks the keys of one range */
  * values. QE_2BIG beyond it. */
 int kv_spend(const struct kv_guard *g, int64_t rows, size_t bytes);
 int kv_guard_range(struct kv_guard *g, const struct store_range *range); /* first; QE_ACCES */
+/* Then this. QE_ACCES: the range begins or ends within a directory that may not be listed, whether
+ * it has keys there or not. Otherwise a user could find their names by the ranges that are denied.
+ */
+int kv_guard_ends(const struct kv_guard *g, const struct store_range *range);
 enum kv_sight {
     KV_SHOWN,
     KV_UNREADABLE, /* the user may know the file's name, but lacks `want` */

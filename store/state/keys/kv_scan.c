@@ -268,6 +268,8 @@ int kv_scan(struct kv_scan *scan, const struct store_range *range, struct store_
         (range->end.len == 0 || c->level < STORE_KEYS_2_LEVEL))
         scan->guard.user = NULL; /* nothing is left out there */
     err = kv_guard_range(&scan->guard, range);
+    if (!err)
+        err = kv_guard_ends(&scan->guard, range);
     if (err == QE_ACCES && scan->was_allowed && c->level < STORE_WHOLE_RANGE_LEVEL)
         return 0;
     if (err && (err != QE_ACCES || !was_checked(scan)))
