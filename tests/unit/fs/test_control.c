@@ -56,7 +56,7 @@ int __wrap_fuse_reply_write(fuse_req_t req, size_t count)
 void __wrap_replica_glance(struct replica *r, struct store_glance *out)
 {
     (void)r;
-    *out = (struct store_glance){.compacted = COMPACTED};
+    *out = (struct store_glance){.compacted = COMPACTED + 1, .forgotten = COMPACTED};
 }
 
 void *__wrap_fuse_req_userdata(fuse_req_t req)
