@@ -8,7 +8,7 @@ teardown_file() { unmount_file; }
 setup() { enter_test && cd "$S" || return 1; }
 teardown() { leave_test; }
 
-# log_of PATH AFTER LAST STEP: its lines, read in ranges of so many revisions. Short ones skip nothing.
+# log_of PATH AFTER LAST STEP: its lines, read in ranges of so many revisions. Small ones skip nothing.
 log_of() {
     local at=$2
     while ((at < $3)); do
@@ -33,13 +33,26 @@ log_of() {
     for i in {1..520}; do echo "$i" >"$T/noise/1"; done
     last=$(rev)
     for path in a a/b a/b/c/f old/b; do
-        log_of "$top/$path" "$first" "$last" 500 | grep . >scanned
+        { log_of "$top/$path" "$first" $((last - 520)) 1 &&
+            log_of "$top/$path" $((last - 520)) "$last" 500; } | grep . >scanned
         log_of "$top/$path" "$first" "$last" 9999 | diff scanned -
     done
     path=$MNT/.quorum/log/$first..$last/$top/still/.events
     same 'one read of a quiet path' "$(<"$path")" $'end\t'"$last"
     chmod 700 "$T"
     same 'a user who may not know that' "$(setpriv --reuid 1234 cat "$path")" "$(setpriv --reuid 1234 cat "${path/still/noise}")"
+}
+
+@test "the log skips a few large revisions too" {
+    local first last i
+    mkdir noise "$T/quiet" && touch noise/{1..520}
+    first=$(rev)
+    for i in {1..10}; do
+        chmod "$((600 + i % 2))" noise/*
+        quorumfs publish noise "$T/noise" >/dev/null
+    done
+    last=$(rev)
+    same 'one read' "$(<"$MNT/.quorum/log/$first..$last/${T#"$MNT/"}/quiet/.events")" $'end\t'"$last"
 }
 
 # bats test_tags=slow
