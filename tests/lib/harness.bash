@@ -151,6 +151,11 @@ needs_linux() { # needs_linux VERSION FEATURE
     linux_is_at_least "$1" || skip "Linux before $1 has no $2"
 }
 
+needs_whole_sendfile() { # the conditions of "sendfile and splice" in quorumfs-rare(7)
+    [[ ${QFS_TEST_FAILPOINTS:-} != *fs.call.fo* ]] || skip "the daemon cannot see system calls"
+    [ "$(readlink /proc/self/ns/pid)" = 'pid:[4026531836]' ] || skip "this is a container with pids of its own"
+}
+
 needs_shared_mappings() { needs_linux 6.6 "shared mappings with direct I/O"; }
 
 # events_of STREAM: the lines of a stream up to now, as far as the member has come with them: what is missing comes later.

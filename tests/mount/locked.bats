@@ -88,7 +88,7 @@ for i in range(30):
     for size in range(1, 9):
         writer, other = (lost, second) if size % 2 else (second, lost)
         os.pwrite(other, b"x", 100)
-        os.ftruncate(writer, size)  # begins the commit of that write, and does not wait for it
+        os.ftruncate(writer, size)  # commits that write
         end = os.lseek(other, 0, os.SEEK_END)
         assert end == size, (i, size, end)
     os.close(second)

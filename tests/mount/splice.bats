@@ -13,11 +13,12 @@ needs_calls() {
 }
 
 @test "copiers and servers get one version, whatever a writer does after their open" {
-    needs_calls
+    needs_whole_sendfile
     senders disturb f by_sendfile by_splice by_server
 }
 
 @test "copiers do so also if Yama hides their calls, and servers still get the file" {
+    needs_whole_sendfile
     needs_failpoints
     daemon_stop
     QUORUMFS_FAILPOINTS=fs.call.forbidden=error daemon_start

@@ -22,6 +22,7 @@ go_back() { QFS_TEST_FAILPOINTS='' by "$old" restart HUP; }
 echo_is_one_revision() { expect_revisions 1 "echo $1 >'$T/f'" && holds "$T/f" "$1\n"; }
 
 @test "the mount of 0.10.0 is kept both ways, and the log asks for a new one" {
+    needs_whole_sendfile
     actor_start A
     A open 3 "$T/f" r
     A read 3 1
@@ -35,6 +36,7 @@ echo_is_one_revision() { expect_revisions 1 "echo $1 >'$T/f'" && holds "$T/f" "$
 }
 
 @test "0.10.0 replaces a mount that this program has made" {
+    needs_whole_sendfile
     daemon_stop
     daemon_start
     python3 "$BATS_TEST_DIRNAME/../mount/senders.py" disturb "$T/f" by_sendfile

@@ -67,3 +67,8 @@ void caller_see(fuse_req_t req, const struct caller_request *what, caller_cb cb)
     *w = (struct caller_wait){.what = *what, .cb = cb, .pause_ns = PAUSE_FIRST_NS};
     work_start(fs_of(req), pause_run, req, look_again, w);
 }
+
+bool caller_is_awake(pid_t tid)
+{
+    return proc_see(tid).kind == PROC_CALL_AWAKE;
+}

@@ -21,5 +21,6 @@ typedef void (*caller_cb)(fuse_req_t req, const struct caller_request *what, str
 /* Calls `cb` at once, or when the caller sleeps. If the caller is killed or the member stops
  * meanwhile, the request gets an error instead. Not for FLUSH. */
 void caller_see(fuse_req_t req, const struct caller_request *what, caller_cb cb);
+bool caller_is_awake(pid_t tid); /* so a look would not tell its call yet */
 
 #endif
