@@ -284,10 +284,15 @@ bool disk_short(struct replica *r)
     return atomic_load(&r->disk.free) >= 0 && above_short(r) < 0;
 }
 
+int64_t disk_history_bytes(const struct store_glance *g)
+{
+    return g->hist_bytes + greater(g->kept_bytes - STORE_COMPACT_HALF_MIN, 0);
+}
+
 /* Free pages count only in part. All of them count once the database is written anew (disk_is_wasted). */
 static bool takes_writes_without_history(struct replica *r, int64_t left, const struct store_glance *g)
 {
-    const int64_t used = atomic_load(&r->disk.used), history = lesser(g->hist_bytes, used);
+    const int64_t used = atomic_load(&r->disk.used), history = lesser(disk_history_bytes(g), used);
     const int64_t unused = atomic_load(&r->disk.reusable) + history;
 
     if (left + lesser(unused, REUSABLE_MAX) / 2 >= 0)
@@ -307,7 +312,7 @@ static int64_t comfort(struct replica *r)
         return 0;
     if (room(r) + passing < 0 || capacity < 1)
         return 1;
-    if (left >= copy_bytes(r) && g.hist_bytes >= COPY_BAND_BYTES)
+    if (left >= copy_bytes(r) && disk_history_bytes(&g) >= COPY_BAND_BYTES)
         return TIGHT_BYTES + greater(capacity - copy_bytes(r) - COPY_BAND_BYTES, atomic_load(&r->disk.used_before) + SEGMENT);
     return capacity;
 }
@@ -319,7 +324,7 @@ int64_t disk_history_margin(struct replica *r)
     struct store_glance g;
 
     store_glance(r->store, &g);
-    return lesser(greater(g.hist_bytes, 16 * g.max_value), TIGHT_BYTES);
+    return lesser(greater(disk_history_bytes(&g), 16 * g.max_value), TIGHT_BYTES);
 }
 
 bool disk_threatens_history(struct replica *r)
@@ -328,7 +333,7 @@ bool disk_threatens_history(struct replica *r)
     struct store_glance g;
 
     store_glance(r->store, &g);
-    return atomic_load(&r->disk.free) >= 0 && g.hist_bytes >= COPY_BAND_BYTES / 2 && left < copy_bytes(r) + COPY_BAND_BYTES + WARN_BYTES;
+    return atomic_load(&r->disk.free) >= 0 && disk_history_bytes(&g) >= COPY_BAND_BYTES / 2 && left < copy_bytes(r) + COPY_BAND_BYTES + WARN_BYTES;
 }
 
 struct disk_room disk_room(struct replica *r)
@@ -419,7 +424,7 @@ bool disk_room_is_coming(struct replica *r)
     if (!disk_is_tight(r))
         return false;
     store_glance(r->store, &g);
-    return g.hist_bytes >= WORTH_WAITING_BYTES || atomic_load(&r->disk.is_freeing);
+    return disk_history_bytes(&g) >= WORTH_WAITING_BYTES || atomic_load(&r->disk.is_freeing);
 }
 
 bool disk_low(struct replica *r)

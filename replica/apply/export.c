@@ -80,7 +80,7 @@ static bool can_history_help(struct replica *r, const struct store_export *x)
     if (r->id.is_reader || atomic_load(&r->disk.passing) || disk_free_bytes(r, NULL) < tree + COPY_SPARE_BYTES + STORE_COMPACT_HALF_MIN)
         return false;
     store_glance(r->store, &g);
-    return x->compacts || x->bytes > tree + COPY_SPARE_BYTES / 4 || (!fits(r, x, 0) && g.hist_bytes >= STORE_COMPACT_HALF_MIN);
+    return x->compacts || x->bytes > tree + COPY_SPARE_BYTES / 4 || (!fits(r, x, 0) && disk_history_bytes(&g) >= STORE_COMPACT_HALF_MIN);
 }
 
 static bool is_smaller(int64_t bytes, int64_t before)

@@ -15,7 +15,7 @@ CREATE TABLE meta(
   crc INTEGER NOT NULL,           -- local: CRC32C of its payload, 0 when it had none
   rev INTEGER NOT NULL,           -- replicated: newest revision
   time INTEGER NOT NULL,          -- replicated: the leader's wall clock at the newest entry, made never to go back
-  compacted INTEGER NOT NULL,     -- replicated: reads below this revision are refused
+  compacted INTEGER NOT NULL,     -- replicated: below this revision the history is not whole
   next_ino INTEGER NOT NULL,      -- replicated: first n that no session has reserved
   next_member INTEGER NOT NULL,   -- replicated: above the id of every member that there ever was
   live_bytes INTEGER NOT NULL,    -- replicated: what quota limits: 64 + name + content + xattrs of each live entry
@@ -25,7 +25,7 @@ CREATE TABLE meta(
   hist_total INTEGER NOT NULL,    -- replicated: bytes of all versions that were ever superseded
   hist_base INTEGER NOT NULL,     -- replicated: hist_total as it was at revision `compacted`
   state_hash INTEGER NOT NULL,    -- replicated: sum of the row hashes, modulo 2^64
-  compact_from INTEGER NOT NULL,  -- local: revision up to which superseded versions have been deleted
+  compact_from INTEGER NOT NULL,  -- local: revision up to which superseded versions have been deleted or kept
   compact_to INTEGER NOT NULL,    -- local: target of the deletion under way; compact_from when there is none
   compact_pos INTEGER NOT NULL    -- local: next seq that the deletion under way looks at
                                   -- From level 2 on there is a column `tree` (level.c).
@@ -66,7 +66,7 @@ CREATE TABLE ver(
   seq INTEGER PRIMARY KEY,        -- replicated: revision << 20 | position
   ino INTEGER NOT NULL,           -- replicated
   op INTEGER NOT NULL,            -- replicated: enum store_event_op, what happened
-  prev INTEGER NOT NULL,          -- replicated: the inode's row before; 0: none; may have been compacted
+  prev INTEGER NOT NULL,          -- replicated: the inode's row before; 0: none; may have been compacted. Of a first row: local (tree.c)
   jump INTEGER NOT NULL,          -- local: an older row of the inode, far back (skew-binary list); 0: none
   jver INTEGER NOT NULL,          -- local: ordinal of that row
   parent INTEGER NOT NULL,        -- replicated: binding from this revision on; of a deletion: the binding that ended

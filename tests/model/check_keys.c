@@ -2,7 +2,7 @@
  *
  * After each command the keys are those of the files, the revision has the events that etcd would
  * have, and a revision of the past reads as it was. Two stores delete compacted rows at different
- * times, and have the same hash all the same. The first third runs at level 4, the rest at level 6.
+ * times, and have the same hash all the same. The thirds run at the levels 4, 6 and 8.
  *
  *     check_keys [COMMANDS [SEED]]
  */
@@ -333,7 +333,7 @@ static struct store_range some_range(void)
     const struct store_bytes key = model_bytes(&PICK(pool));
 
     /* The model of a transaction does not know what a range leaves out for a user. */
-    if (some(2) || (uid && level >= STORE_KEYS_2_LEVEL))
+    if (some(2) || (uid && level >= STORE_KEYS_2_LEVEL && level < STORE_WHOLE_RANGE_LEVEL))
         return (struct store_range){.key = key};
     return some(2) ? PICK(fixed) : (struct store_range){key, model_bytes(&PICK(pool))};
 }
@@ -538,10 +538,14 @@ static void do_lease(void)
 static void do_compact(void)
 {
     int64_t to = rev - some(PAST);
+    const struct store_op op = {.kind = STORE_OP_COMPACT,
+                                .flags = some(8) ? STORE_COMPACT_KEEPS : 0,
+                                .rev = to,
+                                .last = 16 << 10};
 
     if (to <= compacted)
         return;
-    if (apply(&(struct store_op){.kind = STORE_OP_COMPACT, .rev = to}, 1))
+    if (apply(&op, 1))
         PAIR_FAIL(&p, "a compaction is refused");
     compacted = to - (floor_rev && to == rev);
     if (floor_rev && floor_rev <= compacted)
@@ -630,6 +634,8 @@ int main(int argc, char **argv)
     for (int i = 0; i < commands; i++) {
         if (i == commands / 3)
             raise_level(STORE_KEYS_2_LEVEL);
+        if (i == commands / 3 * 2)
+            raise_level(STORE_KEPT_LEVEL);
         step();
     }
     pair_end(&p, "keys");

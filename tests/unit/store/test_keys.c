@@ -370,6 +370,7 @@ static void no_answer_depends_on_a_hidden_name(void **state)
 {
     struct kit *k = *state;
 
+    assert_int_equal(raise_to(k, 7), 0);
     assert_int_equal(grant(k, "0000000000000001", STORE_LEASE_GRANT_NUMBERED), 0);
     assert_int_equal(put_key(k, B("/sec/zurich"), 1), 0);
     assert_int_equal(count(k, ALICE, "/sec/zz", "/sec1", 0), 0);
@@ -380,6 +381,10 @@ static void no_answer_depends_on_a_hidden_name(void **state)
     be(k, ALICE);
     assert_int_equal(on_range(k, STORE_STEP_DELETE, "/sec/zu", "/sec1"), 0);
     assert_int_equal(count(k, 0, "/sec/", "/sec0", 0), 1);
+    be(k, 0);
+    assert_int_equal(raise_to(k, 8), 0);
+    assert_int_equal(count(k, ALICE, "/sec/zu", "/sec1", 0),
+                     count(k, ALICE, "/sec/zz", "/sec1", 0));
 }
 
 static int see_deletion(void *data, const struct store_kv_event *e)
@@ -852,7 +857,7 @@ int main(void)
         KEYS_TEST(writing_needs_what_it_needs_on_the_mount),
         KEYS_TEST_AT_5(a_command_shows_nothing_that_may_not_be_read),
         KEYS_TEST_AT_5(a_range_is_whole_or_denied),
-        KEYS_TEST(no_answer_depends_on_a_hidden_name),
+        KEYS_TEST_AT_5(no_answer_depends_on_a_hidden_name),
         KEYS_TEST(a_chmod_too_large_for_events_ends_the_watches_whose_rights_it_changes),
         KEYS_TEST_AT_5(a_watcher_of_deletions_sees_no_secret_that_was_put_just_before),
         KEYS_TEST(a_watcher_of_deletions_sees_no_secret_that_was_put_just_before),
