@@ -59,7 +59,8 @@ void disk_note_database(struct replica *r); /* the store thread measures it */
 int64_t disk_free_bytes(struct replica *r, int64_t *size); /* as dir_free_bytes, within the quota */
 int64_t disk_history_margin(struct replica *r); /* history goes when less of the budget is left */
 bool disk_threatens_history(struct replica *r); /* on such disks it would soon have to go */
-int64_t disk_history_bytes(const struct store_glance *g); /* with what quiet paths keep and would give up */
+/* The history that can make room: also what quiet paths keep beyond their least budget. */
+int64_t disk_history_bytes(const struct store_glance *g);
 struct disk_room disk_room(struct replica *r);
 int64_t disk_writable(const struct disk_room *room, int64_t written); /* as replica_room */
 int64_t disk_tree_bytes(struct replica *r);  /* a database without history, at most about */

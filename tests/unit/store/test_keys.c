@@ -383,8 +383,8 @@ static void no_answer_depends_on_a_hidden_name(void **state)
     assert_int_equal(count(k, 0, "/sec/", "/sec0", 0), 1);
     be(k, 0);
     assert_int_equal(raise_to(k, 8), 0);
-    assert_int_equal(count(k, ALICE, "/sec/zu", "/sec1", 0),
-                     count(k, ALICE, "/sec/zz", "/sec1", 0));
+    assert_int_equal(count(k, ALICE, "/sec/zu", "/sec1", 0), QE_ACCES);
+    assert_int_equal(count(k, ALICE, "/sec/zz", "/sec1", 0), QE_ACCES);
 }
 
 static int see_deletion(void *data, const struct store_kv_event *e)
