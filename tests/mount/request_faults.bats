@@ -170,6 +170,7 @@ is_whole_or_absent() { [ ! -e "$MNT/app" ] || diff -r "$S/src" "$MNT/app"; }
 @test "a daemon of 0.10.0 is to be restarted, and then serves its own commands and ours" {
     local old
     old=$("$QFS_LIB/release.sh" 23266ff0) || skip "the history of the repository is not here"
+    allow_log 'an older release has made this mount'
     QUORUMFS=$old QFS_FAILPOINTS=0 daemon_start
     "$old" publish src "$MNT/app"
     ends_with 1 'restart the daemon' quorumfs put "$MNT/f" v

@@ -140,7 +140,7 @@ busy_neighbour() {
     run as_user log "$D"
     [[ $status = 0 && $output == *'edit 1'* && $output != *deploy.log* ]]
     floor=$(setpriv --reuid 1234 --regid 1234 --clear-groups cat "$Q/log/0..0/$T/busy/deploy.log/.events")
-    [[ $floor != *deploy.log* && $floor != "$(cat "$Q/log/0..0/$T/busy/deploy.log/.events" | cut -f1,2)"* ]]
+    [[ $floor != *deploy.log* && $floor != "$(head -1 "$Q/log/0..0/$T/busy/deploy.log/.events" | cut -f1,2)"$'\t'* ]]
     run quorumfs log "$T" --token-file narrow
     [[ $status = 0 && $output != *busy* ]]
 }

@@ -159,12 +159,16 @@ writes() {
     [ "$(q put app/beat "$@")" != "$before" ] || fail "put $* has only renewed the lease"
 }
 
+has_aged() {
+    local way=${way/token/mount}
+    (($(q control "leases/$(q control leases)/remaining") < 3600))
+}
+
+is_renewed() { [ "$(q put app/beat up --ttl 1h)" = "$said" ] && ! has_aged; }
+
 renewals() {
     local said head
     said=$(q put app/beat up --ttl 1h) head=$(revision)
-    remaining() { way=${way/token/mount} q control "leases/$(way=${way/token/mount} q control leases)/remaining"; }
-    has_aged() { (($(remaining) < 3600)); }
-    is_renewed() { [ "$(q put app/beat up --ttl 1h)" = "$said" ] && ! has_aged; }
     wait_until 60 has_aged
     wait_until 60 is_renewed
     same changes "$(q put app/beat up --ttl 1h --json | json 'j["changes"]')" '[]'
