@@ -13,9 +13,10 @@ teardown() {
     leave_own_cluster
 }
 
+# Its cluster is at level 7, so that old readers can join.
 one_member() {
     enter_own_cluster 1
-    cluster_init
+    by "$(program_of "$RELEASE_BEFORE")" cluster_init
     members_start
     wait_all_serve
     mkdir m1/conf
