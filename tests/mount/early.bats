@@ -188,7 +188,7 @@ events = libc.inotify_init()
 assert libc.inotify_add_watch(events, folder.encode(), IN_MODIFY | IN_EXCL_UNLINK) > 0
 for name, commits in ("closed", [os.close]), ("synced", [os.fsync, os.close]):
     fd = os.open(f"{folder}/{name}", os.O_WRONLY | os.O_CREAT)
-    subprocess.run(["ls", folder], check=True, start_new_session=True)
+    subprocess.run(["orphan", "ls", folder], check=True)
     for commit in commits:
         os.write(fd, b"more")
         while select.select([events], [], [], 0)[0]:

@@ -88,6 +88,8 @@ def watch_file(writer: Connection, inotify: Inotify, path: str, plan: Plan) -> N
 
 def serve(writer: Connection, place: str) -> None:
     if place == "another session":
+        if os.fork():  # a descendant would see the writer's new files
+            return
         os.setsid()
     inotify = Inotify()
     with suppress(EOFError):  # the writer has ended
@@ -103,10 +105,13 @@ class Watcher:
         if place == "the same process":
             threading.Thread(target=serve, args=(far, place), daemon=True).start()
         else:
-            multiprocessing.get_context("fork").Process(
+            child = multiprocessing.get_context("fork").Process(
                 target=self.serve_in_child, args=(far, place), daemon=True
-            ).start()
+            )
+            child.start()
             far.close()
+            if place == "another session":
+                child.join()
 
     def serve_in_child(self, far: Connection, place: str) -> None:
         self.pipe.close()  # so it hears of the writer's death

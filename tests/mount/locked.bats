@@ -74,15 +74,11 @@ for i in range(100):
 
 @test "so it does while what it wrote through the other descriptor is being committed" {
     within 120 python3 -c '
-import fcntl, os
+import fcntl, os, subprocess
 for i in range(30):
     name = f"f{i}"
     lost = os.open(name, os.O_RDWR | os.O_CREAT)
-    if os.fork() == 0:
-        os.setsid()
-        os.close(os.open(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL))
-        os._exit(0)
-    assert os.wait()[1] == 0
+    subprocess.run(["orphan", "sh", "-Cc", f": >{name}"], check=True)
     fcntl.flock(lost, fcntl.LOCK_EX)
     second = os.open(name, os.O_RDWR)
     for size in range(1, 9):
@@ -112,12 +108,16 @@ two_nodes() {
     needs_failpoints
     two_nodes
     A pwrite 4 100 x
-    touch "$QFS_ROOT/lookups" "$QFS_ROOT/commits"
+    touch "$QFS_ROOT/lookups"
     actor_begin B open 3 f P
     wait_until 10 eval 'grep -q nanosleep /proc/"$(daemon_pid)"/task/*/wchan' # the answer says 101
     A ftruncate 3 5
+    touch "$QFS_ROOT/commits"
+    actor_fork A C
+    actor_begin C fsync 3
+    waits "${ACTOR_PID[C]}"
     actor_begin A end 4
-    waits "${ACTOR_PID[A]}" # for the commits
+    waits "${ACTOR_PID[A]}" # for the commit
     rm "$QFS_ROOT/lookups"
     actor_end B
     rm "$QFS_ROOT/commits"

@@ -61,7 +61,7 @@ create_in_background() {
 import os, subprocess
 fd = os.open("unscanned/new", os.O_WRONLY | os.O_CREAT)
 script = f"exec 9</proc/{os.getpid()}/fd/{fd} && test ! -e unscanned/new"
-subprocess.run(["sh", "-c", script], start_new_session=True, check=True)'
+subprocess.run(["orphan", "sh", "-c", script], check=True)'
 }
 
 @test "without a scanner, whoever polls for new files never finds one empty" {
@@ -71,14 +71,14 @@ import os, pathlib
 names = [pathlib.Path(f"unscanned/{n}") for n in range(100)]
 if os.fork():
     for name in names:
-        name.write_text("v")
+        while not name.exists():
+            pass
+        assert name.read_text() == "v"
     assert os.wait()[1] == 0
 else:
     os.setsid()
     for name in names:
-        while not name.exists():
-            pass
-        assert name.read_text() == "v"'
+        name.write_text("v")'
 }
 
 @test "a transaction takes the name during the scan" {

@@ -34,7 +34,7 @@ names = [f"f{i}" for i in range(40)]
 fds = [os.open(name, os.O_WRONLY | os.O_CREAT) for name in names]
 for fd in fds:
     os.write(fd, b"new")
-assert subprocess.run(["cat", *names], start_new_session=True, capture_output=True).stdout == b""
+assert subprocess.run(["orphan", "cat", *names], capture_output=True).stdout == b""
 os.mkdir("before")
 for fd in fds:
     os.close(fd)'

@@ -6,7 +6,7 @@ REFERENCE is a directory on a tmpfs. Each TREE is the same directory on another 
 runs in the first one, by dash, bash or busybox. Its commands take turns, so each tree must end as
 the reference does. Watchers in each tree must end with the final contents, too.
 
-The manual makes one exception: a writer that is killed leaves the old content.
+The manual makes one exception: a writer that is killed leaves the old content, unless it appends.
 """
 
 import subprocess
@@ -19,7 +19,7 @@ from watchers import PATIENCE_S, Watcher, serve
 SHELLS = [["dash"], ["bash"], ["busybox", "sh"]]
 FILES = ["a", "b"]
 LINES = 6
-KILLED = "killed"  # the file of writers that are killed
+KILLED = "killed"  # the file of killed writers that replace its content
 
 
 class Script:
@@ -80,8 +80,8 @@ class Script:
     def killed_writer(self) -> str:
         """Its child writes on after its death. `cat` waits for the end of that child."""
         child = "(while kill -0 $$; do :; done; echo rest >&3) &"
-        to = self.chance.choice([">", ">>"])
-        writer = f"exec 3{to}{KILLED}; echo half >&3; {child} kill -9 $$"
+        to = self.chance.choice([f">{KILLED}", f">>{FILES[0]}"])
+        writer = f"exec 3{to}; echo half >&3; {child} kill -9 $$"
         return f"{{ sh -c '{writer}' || :; }} 2>/dev/null | cat"
 
 

@@ -142,9 +142,9 @@ preview() {
     rm -rf copy && mkdir copy && cp -r "$M1/app" copy
     echo 2 >src/a && chmod 755 src/a && rm -r src/d && mkdir src/e && echo 3 >src/e/c
     ln -s a src/link
-    q publish src app -n -p >patch
+    q publish src app -n -p >changes.diff
     same revision "$(<"$M1/.quorum/revision")" "$base"
-    (cd copy && git apply ../patch)
+    (cd copy && git apply ../changes.diff)
     diff -r src copy/app
     test -x copy/app/a
     q publish src app/new/parent -n -p | grep -x '+3'
