@@ -56,7 +56,7 @@ first_returns_as() { # first_returns_as PROGRAM
 }
 
 follows() { # follows PROGRAM-OF-1 PROGRAM-OF-THE-OTHERS
-    QUORUMFS=$1 cluster_init --election-timeout 2s
+    QUORUMFS=$OLD cluster_init --election-timeout 2s
     QUORUMFS=$2 members_start 2 3
     QUORUMFS=$1 members_start 1
     wait_all_serve

@@ -110,9 +110,10 @@ survives_cut() { # survives_cut SEED
 }
 
 # The hunt also takes the way back to 0.10.0.
-survives_cuts() {
+survives_cuts() { # survives_cuts TYPE SIZE
     local round old
     ! in_hunt || old=$("$QFS_LIB/release.sh" 23266ff0)
+    CLUSTER_INIT_BY=${old:-} cluster_on "$@"
     record_a_life
     for round in $(seq "${QFS_CUTS:-10}"); do
         survives_cut "$QFS_SEED.$round"
@@ -142,18 +143,15 @@ survives_cuts_of_refusal() { # survives_cuts_of_refusal FUNCTION of refused.bash
 # ---- Tests ----
 
 @test "one member on ext4 keeps what it has acknowledged" {
-    cluster_on ext4 1
-    survives_cuts
+    survives_cuts ext4 1
 }
 
 @test "one member on xfs keeps what it has acknowledged" {
-    cluster_on xfs 1
-    survives_cuts
+    survives_cuts xfs 1
 }
 
 @test "three members that lose power at once keep what they have acknowledged" {
-    cluster_on ext4 3
-    survives_cuts
+    survives_cuts ext4 3
 }
 
 @test "a power failure around a refused publish damages nothing" {
