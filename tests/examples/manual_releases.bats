@@ -40,21 +40,22 @@ cluster_of() {
 
 write_app() { types "host1# mkdir -p /mnt/q/app/run && echo 'listen $1;' >/mnt/q/app/site.conf"; }
 
-@test "members and a reader of 0.10.0 are upgraded, and a member goes back" {
+@test "members and a reader of 0.10.0 are upgraded, a member goes back, and the level is raised" {
+    local id
     cluster_of 0.10.0 3
     types 'host1# quorumfs member add --mount /mnt/q --reader -o join.token && scp join.token host4:' \
         'host4# quorumfs join /var/lib/quorumfs/q join.token && systemctl start quorumfs@q'
     write_greeting hello
-    upgrade 2
-    upgrade 3
-    installs this 1
-    types releases.md#upgrading 'host1# quorumfs status /mnt/q --readers | grep -F 0.10.0'
+    for id in 2 3 1; do upgrade $id; done
+    types 'host1# quorumfs status /mnt/q --readers | grep -F 0.10.0'
     upgrade 4
     types 'host1# quorumfs status /mnt/q --readers >readers && grep -q host4 readers && ! grep -F 0.10.0 readers'
     installs 0.10.0 1
     types releases.md#go-back-to-the-older-release
     runs 1 0.10.0
     reads_greeting 1 hello
+    installs this 1
+    types releases.md#upgrading 'host1# quorumfs config get level | grep -x 8'
 }
 
 @test "a release is skipped, the level is raised, and the backup leads back" {
@@ -141,7 +142,9 @@ write_app() { types "host1# mkdir -p /mnt/q/app/run && echo 'listen $1;' >/mnt/q
 
 @test "followers with tokens go back to 0.5.0" {
     local create='quorumfs token create --mount /mnt/q' machine
-    one_member
+    cluster_of 0.5.0 1
+    upgrade 1
+    installs this 4
     write_app 80
     types "host1# $create ci --publish app -o ci.token" \
         "host1# $create web7 --read app --via host1:7400 -o web7.token" \
