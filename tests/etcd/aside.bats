@@ -90,7 +90,9 @@ await_sweep() {
     old=$("$QFS_LIB/release.sh" 2d7ecfd9)
     cd /
     daemon_stop
+    rm -r "$DIR" # that release does not know the level of a new tree
     QFS_FAILPOINTS=0 QUORUMFS=$old daemon_start
+    mkdir "$T" && echo value >"$T/f"
     ctl lock "$K/f" true
     [ -d "$T/f" ]
     daemon_stop

@@ -25,3 +25,21 @@ restart() { away "$1" && back "${@:2}"; }
 
 keeper() { setting_of "$MNT/.quorum/status" keeper; }
 has_ended() { ! process_runs "$1"; }
+
+# upgrade_from PROGRAM: until end_upgrade, the tree and the mount are new ones that an older release
+# has made. Only such ones can go back to it.
+upgrade_from() {
+    daemon_stop
+    mv "$DIR" "$DIR.own"
+    allow_log 'an older release has made this mount'
+    QFS_TEST_FAILPOINTS='' QFS_FAILPOINTS=0 QUORUMFS=$1 daemon_start
+    restart HUP
+    mkdir "$T"
+}
+
+end_upgrade() {
+    actors_end
+    daemon_stop
+    rm -r "$DIR" && mv "$DIR.own" "$DIR"
+    daemon_start
+}

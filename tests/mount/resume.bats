@@ -125,6 +125,8 @@ is_killed() { actor_signal "$1" KILL; }
 @test "the way back to 0.7.0 loses the locks, and the way forward revives none" {
     local old
     old=$("$QFS_LIB/release.sh" 3cb3e58f)
+    upgrade_from "$old"
+    echo old >"$MNT/$LOCKED"
     each_kind A starts_holding
     QFS_FAILPOINTS=0 QUORUMFS=$old restart HUP
     has_lost A_flock
@@ -135,6 +137,7 @@ is_killed() { actor_signal "$1" KILL; }
     each_kind C starts_holding
     restart KILL
     each_kind C has_lock
+    end_upgrade
 }
 
 crashes_in_grants() {
