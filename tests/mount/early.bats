@@ -385,6 +385,20 @@ END
     actor_waits A
 }
 
+@test "a scan that has waited for one file does not wait for the next" {
+    begin_overwrite
+    put "$T/g" old
+    actor_start C setsid
+    C open 3 "$T/g" wt
+    C write 3 new
+    hold_close
+    actor_begin C close 3
+    becomes 'waiting commands' 2 metric commands_waiting
+    B get "$F"
+    switch_on long
+    is_quick B get "$T/g"
+}
+
 @test "a poller does not keep others from making files in the directory" {
     touch "$S/go"
     setsid bash -c 'while [ -e "$0/go" ]; do [ ! -e "$1" ] || exit 0; done' "$S" "$F" 3>&- &

@@ -82,6 +82,71 @@ load ../lib/replay
     same "in a, last" "$(grep -vP 'local\tMODIFY' "$S/events" | tail -1)" $'1\tf\tCLOSE_WRITE'
 }
 
+# puts DIRECTORY N: another member writes so many files.
+puts() { seq -f "put $1/f%g v" "$2" | prefixed | within 100 inject -w >/dev/null; }
+restart_with() { cd "$QFS_ROOT" && daemon_stop && (export "$@" && daemon_start) && cd "$T"; }
+
+# bats test_tags=slow
+@test "nor does its backlog, however long, and nothing of that is lost" {
+    mkdir a b
+    restart_with QUORUMFS_TEST_REPLAY_BYTES=1000000
+    record "$S/events" "$T/a"
+    watch "$S/other" -e close_write "$T/b"
+    remote 'lock a'
+    puts a 2000
+    remote $'rename a/f2000 a/renamed\nunlink a/f1999'
+    touch a/local
+    remote 'lock a'
+    seq -f 'put a/g%g v' 2000 | prefixed | within 100 inject -w >/dev/null
+    remote 'put b/f v'
+    wait_until 10 test -s "$S/other"
+    remote 'unlock a'; told 60
+    recorded
+    (($(metric replay_reread_total) > 2000))
+    diff <(seq -f 'f%g CLOSE_WRITE' 2000; printf '%s\n' 'renamed MOVED_TO' 'f1999 DELETE'; seq -f 'g%g CLOSE_WRITE' 2000) \
+        <(awk '$2 != "local" && $3 ~ /CLOSE_WRITE|MOVED_TO|DELETE/ { print $2, $3 }' "$S/events")
+    same "local ones" "$(grep -c $'local\tCREATE' "$S/events")" 1
+    usual_daemon
+}
+
+# bats test_tags=slow
+@test "a directory that was only listed is soon left out, and a watched one never" {
+    local before
+    mkdir listed watched
+    ls listed
+    record "$S/events" "$T/watched"
+    is_left_out() {
+        before=$(metric replayed_total)
+        puts listed 1100 && told 60 && (($(metric replayed_total) == before))
+    }
+    wait_until 10 is_left_out
+    puts watched 1100; told 60
+    recorded
+    same closed "$(grep -c CLOSE_WRITE "$S/events")" 1100
+}
+
+# With this failpoint, what the kernel may keep does not run out while a worker waits for a processor.
+@test "a burst costs four requests a file, and programs get nothing that was kept for it" {
+    local before requests burst
+    mkdir d
+    restart_with QUORUMFS_FAILPOINTS=fs.directory.long=error
+    record "$S/events" "$T/d"
+    cd "$S" # each new shell would ask for its working directory
+    for burst in new changed; do
+        remote hold
+        puts d 200
+        before=$(metric requests_total)
+        remote go; told
+        requests=$(($(metric requests_total) - before))
+        ((requests < 200 * 9 / 2)) || fail "$requests requests for 200 $burst files"
+    done
+    remote $'hold\nput d/f1 longer\nchmod d/f1 600'
+    same "size and mode" "$(stat -c '%s %a' "$T/d/f1")" '6 600'
+    remote go; told
+    recorded
+    usual_daemon
+}
+
 # bats test_tags=slow
 @test "what nobody can watch is left out" {
     mkdir -p a/b

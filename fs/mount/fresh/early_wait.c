@@ -19,8 +19,8 @@
 
 #define NEW_FILE_NS (100 * MS) /* from the open that makes a file */
 #define COMMIT_NS SECOND       /* from the start of a commit */
-/* After a wait, its file or directory holds up nobody for so many times as long. So a busy writer
- * costs readers at most one part in eleven of their time. */
+/* After a wait, its file or directory holds up nobody for so many times as long, and its thread
+ * waits for no other one. So busy writers cost readers at most one part in eleven of their time. */
 enum { PAUSE_FACTOR = 10 };
 enum { LOCKS_SEARCHED_MAX = 256 }; /* a caller whose lock is not among so many waits */
 
@@ -33,6 +33,7 @@ struct request {
     char name[STORE_NAME_MAX + 1]; /* LOOKUP */
     fuse_ino_t awaited;            /* the file for whose commit it waits */
     int64_t since_ns;
+    pid_t tid;
 };
 
 /* ---- The wait ---- */
@@ -92,6 +93,11 @@ static struct inode *paused_by(struct fs *fs, const struct request *r)
     return r->kind == REQUEST_LOOKUP ? NULL : inode_find(fs, r->node);
 }
 
+static struct spared *spared_of(struct fs *fs, pid_t tid)
+{
+    return &fs->inodes->spared[(unsigned)tid % SPARED_MAX];
+}
+
 static void settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
 {
     struct request *r = data;
@@ -100,8 +106,10 @@ static void settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t
     const int64_t pause_end_ns = now_ns + PAUSE_FACTOR * (now_ns - r->since_ns);
 
     (void)rev, (void)ino;
-    if (paused)
+    if (paused) {
         paused->no_waits_until_ns = MAX(paused->no_waits_until_ns, pause_end_ns);
+        *spared_of(fs, r->tid) = (struct spared){r->tid, pause_end_ns};
+    }
     if (req && err)
         fuse_reply_err(req, fs_errno(err));
     else if (req)
@@ -127,10 +135,13 @@ static bool may_wait(fuse_req_t req, const struct inode *awaited, const struct r
 {
     struct fs *fs = fs_of(req);
     const struct inode *paused = paused_by(fs, r);
+    const struct spared *spared = spared_of(fs, r->tid);
 
     if (fs->stage != FS_SERVING)
         return false;
     if (paused && r->since_ns < paused->no_waits_until_ns)
+        return false;
+    if (paused && spared->tid == r->tid && r->since_ns < spared->until_ns)
         return false;
     return end_ns(fs, r) > r->since_ns && replica_writable(fs->replica) == 0 &&
            !may_hold_up_writer(req, awaited);
@@ -142,6 +153,7 @@ static void wait_for(fuse_req_t req, const struct inode *awaited, struct request
 
     r->awaited = awaited->node;
     r->since_ns = clock_boottime_ns();
+    r->tid = fuse_req_ctx(req)->pid;
     kept = may_wait(req, awaited, r) ? malloc(sizeof *kept) : NULL;
     if (!kept) {
         pass_on(req, r);

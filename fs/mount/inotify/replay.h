@@ -95,6 +95,11 @@ bool replay_has_told(struct fs *fs, uint64_t dir, int64_t rev);
  * that is the time of one walk, unless walks have to wait for the replayer. */
 double replay_directory_s(struct fs *fs, fuse_ino_t node);
 
+/* A program is about to be told of the node, so the kernel must not keep what a worker was told.
+ * 0, or QE_STALE: that cannot be prevented now. */
+struct inode;
+int replay_take_back(struct fs *fs, struct inode *in);
+
 /* Directories that others have moved to other directories, and that are not moved in the kernel
  * yet. */
 bool replay_moves_wait(const struct fs *fs);          /* whether there are any */

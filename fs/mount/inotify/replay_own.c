@@ -307,7 +307,7 @@ bool replay_keeps_close(struct fs *fs, uint64_t file, fuse_req_t close)
 {
     const struct replay_closing *c = closing_of(fs->replay, file);
 
-    if (!c || !c->holds_close ||
+    if (!c || !c->holds_close || fs->replay->held ||
         !(silent_of(fs->replay, c->ino) || replay_queue_line(&fs->replay->queue, c->ino)))
         return false;
     replay_committed(

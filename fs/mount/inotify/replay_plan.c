@@ -240,6 +240,7 @@ static int plan_kind(struct replay *r, const struct replay_item *item, struct pl
     case REPLAY_MODIFY:
     case REPLAY_CLOSE:
     case REPLAY_CONTENT: return plan_content(r, item, p);
+    case REPLAY_GAP:
     case REPLAY_SIZE:
     case REPLAY_END: return 0;
     case REPLAY_RENAME:
@@ -316,6 +317,7 @@ static int frame_add_own(struct replay_frame *f, const struct plan *p)
     case REPLAY_MODIFY:
     case REPLAY_CLOSE:
     case REPLAY_ATTRIB: before = after = f->ino; break;
+    case REPLAY_GAP:
     case REPLAY_END:
     case REPLAY_SIZE:
     case REPLAY_UNLINK:

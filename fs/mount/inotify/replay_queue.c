@@ -141,18 +141,25 @@ static bool ends_name(const struct replay_item *item, uint64_t node)
     return ((own || moves) && item->ino == node) || (moves && item->other == node);
 }
 
-static void link_add(struct replay_item *item, struct replay_key *k)
+static void link_add(struct replay_item *item, struct replay_key *k, bool is_first)
 {
     struct replay_link *l = &item->links[item->n_links++];
 
     *l = (struct replay_link){.item = item, .key = k, .ends = ends_name(item, k->node)};
-    DL_APPEND(k->line, l);
-    if (l->ends)
+    k->n++;
+    if (is_first)
+        DL_PREPEND(k->line, l);
+    else
+        DL_APPEND(k->line, l);
+    if (l->ends && is_first)
+        DL_PREPEND2(k->ends, l, prev_end, next_end);
+    else if (l->ends)
         DL_APPEND2(k->ends, l, prev_end, next_end);
 }
 
 static void link_remove(struct replay_link *l)
 {
+    l->key->n--;
     DL_DELETE(l->key->line, l);
     if (l->ends)
         DL_DELETE2(l->key->ends, l, prev_end, next_end);
@@ -190,7 +197,7 @@ bool replay_item_moves(const struct replay_item *item, uint64_t dir)
     return moves && item->parent != item->old_parent && (own || other);
 }
 
-int replay_queue_add(struct replay_queue *q, struct replay_item *item)
+static int add(struct replay_queue *q, struct replay_item *item, bool is_first)
 {
     const uint64_t nodes[REPLAY_KEYS_MAX] = {item->parent, item->ino, item->old_parent, item->other};
 
@@ -207,7 +214,7 @@ int replay_queue_add(struct replay_queue *q, struct replay_item *item)
             unlink_all(q, item);
             return QE_NOMEM;
         }
-        link_add(item, k);
+        link_add(item, k, is_first);
     }
     q->n++;
     q->n_names += replay_item_changes_names(item);
@@ -215,6 +222,16 @@ int replay_queue_add(struct replay_queue *q, struct replay_item *item)
     q->bytes += item->bytes;
     look(q, item);
     return 0;
+}
+
+int replay_queue_add(struct replay_queue *q, struct replay_item *item)
+{
+    return add(q, item, false);
+}
+
+int replay_queue_add_first(struct replay_queue *q, struct replay_item *item)
+{
+    return add(q, item, true);
 }
 
 static void unlist(struct replay_queue *q, struct replay_item *item)

@@ -35,6 +35,7 @@ enum replay_kind {
     REPLAY_MODIFY,   /* a content whose IN_CLOSE_WRITE comes later */
     REPLAY_CLOSE,    /* that event alone */
     REPLAY_END,      /* a rename has replaced the file, and the kernel still counts its link */
+    REPLAY_GAP,      /* changes in a directory that are to be read from history: replay_busy.c */
     REPLAY_SIZE,     /* never in the queue: replay_size.c */
     REPLAY_TOUCH,    /* only in a plan: the time of a file was set */
 };
@@ -54,6 +55,7 @@ enum { REPLAY_KEYS_MAX = 4 };
 enum { REPLAY_SHARED_MAX = 3 }; /* items of one directory that may run at once */
 struct replay_item {
     int64_t rev;
+    int64_t last_rev;         /* GAP: it stands for the revisions up to this one */
     int64_t applied_ns;       /* when the store had it */
     enum replay_kind kind;
     uint64_t ino;             /* what was changed; CONTENT: may be the node of a control file */
@@ -66,6 +68,7 @@ struct replay_item {
     unsigned tries;           /* how often it has failed and was planned again */
     bool running;             /* replay_queue_take has given it out */
     bool is_unfinished;       /* ATTRIB: its author still writes the file */
+    bool is_ended;            /* GAP: later revisions cannot join it */
     bool is_merged;           /* CONTENT: it stands for an earlier one, too */
     bool done;                /* the kernel has been answered, and tells inotify */
     int64_t rests_ns;         /* since when it has had to wait for something else; 0: it has not */
@@ -81,6 +84,7 @@ struct replay_key {
     uint64_t node; /* key */
     struct replay_link *line;
     struct replay_link *ends; /* those of the line with `ends`: few, while a line may be long */
+    size_t n;                 /* links in the line */
     bool held;                /* by a local operation */
     UT_hash_handle hh;
 };
@@ -105,6 +109,8 @@ bool replay_item_moves(const struct replay_item *item, uint64_t dir);
 
 /* Adds the item behind all others, and owns it. QE_NOMEM: the caller still owns it. */
 int replay_queue_add(struct replay_queue *q, struct replay_item *item);
+/* The same in front of all others. */
+int replay_queue_add_first(struct replay_queue *q, struct replay_item *item);
 /* Gives out an item that may run, or NULL. The item keeps its place in its lines until it is
  * returned or removed. */
 struct replay_item *replay_queue_take(struct replay_queue *q);
