@@ -226,7 +226,11 @@ closes_all_at() { # closes_all_at COMMAND...
 }
 
 remount() { member_kill 1 && members_start 1; }
-reboot() { kill -9 "$(on 1 keeper)" && remount; }
+
+reboot() {
+    local pid
+    pid=$(on 1 keeper) && member_pause 1 && kill -9 "$pid" && remount
+}
 
 @test "a new mount on the writer's machine closes its files, with a lock or without" {
     allow_log 'the mount that was kept for the restart cannot be reused'

@@ -82,8 +82,11 @@ struct replay_commit {
 /* Causes those events. IN_CLOSE_WRITE follows too, unless the open file is released soon: the kernel
  * sends its own then. */
 void replay_committed(struct fs *fs, const struct replay_commit *commit);
-/* True: a commit of the open file is being told again, and `close` is answered after that. */
-bool replay_keeps_close(struct fs *fs, uint64_t file, fuse_req_t close);
+/* The revision of the file whose IN_MODIFY is still to come, with no IN_CLOSE_WRITE behind it; or 0. */
+int64_t replay_telling(struct fs *fs, uint64_t ino);
+/* As replay_committed for a close without a commit, if the open file has such an event to wait for.
+ * Fills in `rev`. */
+bool replay_keeps_close(struct fs *fs, struct replay_commit *commit);
 void replay_released(struct fs *fs, uint64_t file);
 /* Whether inotify is still to be told that the inode is deleted. Until then it must not look
  * deleted, or watchers would hear of it too early. */

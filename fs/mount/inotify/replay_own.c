@@ -135,7 +135,6 @@ static void await_release(struct replay *r, const struct replay_commit *commit, 
     }
     if (c && c->hh.tbl) {
         c->rev = commit->rev;
-        c->holds_close = !commit->close && (commit->is_told_again || c->holds_close);
         return;
     }
     free(c); /* memory is short, so it cannot wait for the release */
@@ -175,6 +174,7 @@ static void tell_closing(struct replay *r, int64_t now_ns)
 struct waiting_close {
     uint64_t ino;
     int64_t rev;
+    bool is_unfinished;
 };
 
 /* Whether the queue has no more items of the commit. Behind too many others, it is taken to have.
@@ -206,7 +206,7 @@ static void answer_close(struct fs *fs, fuse_req_t req, int err, int64_t rev, ui
         in->closed_ns = clock_boottime_ns();
     if (req)
         fuse_reply_err(req, 0);
-    if (fs->replay->running && !is_told(fs->replay, w))
+    if (fs->replay->running && !w->is_unfinished && !is_told(fs->replay, w))
         add_silent(fs->replay, w->ino, w->rev, REPLAY_CONTENT);
     free(w);
 }
@@ -239,7 +239,7 @@ static bool tell_before_close(struct replay *r, const struct replay_commit *comm
         return false;
     if (earlier && earlier->kind == REPLAY_MODIFY) /* it must not come behind the close */
         tell_one(r, earlier);
-    *w = (struct waiting_close){commit->ino, commit->rev};
+    *w = (struct waiting_close){commit->ino, commit->rev, commit->is_unfinished};
     replay__add(r, &item, "", 0, "", 0);
     until_wait(commit->close, &(struct until_call){.end_ns = close_end_ns,
                                                    .settle = answer_close,
@@ -272,7 +272,8 @@ static void tell_again(struct replay *r, const struct replay_commit *commit, int
     if (commit->missed_name)
         tell_name(r, commit, now_ns);
     if (commit->close && tell_before_close(r, commit, now_ns)) {
-        await_release(r, commit, now_ns);
+        if (!commit->is_unfinished)
+            await_release(r, commit, now_ns);
         return;
     }
     if (commit->close)
@@ -303,16 +304,23 @@ void replay_committed(struct fs *fs, const struct replay_commit *commit)
     }
 }
 
-bool replay_keeps_close(struct fs *fs, uint64_t file, fuse_req_t close)
+int64_t replay_telling(struct fs *fs, uint64_t ino)
 {
-    const struct replay_closing *c = closing_of(fs->replay, file);
+    const struct replay_silent *s = silent_of(fs->replay, ino);
+    const struct replay_link *last = replay_queue_last(&fs->replay->queue, ino);
 
-    if (!c || !c->holds_close || fs->replay->held ||
-        !(silent_of(fs->replay, c->ino) || replay_queue_line(&fs->replay->queue, c->ino)))
+    if (s)
+        return s->kind == REPLAY_MODIFY ? s->rev : 0;
+    return last && last->item->kind == REPLAY_MODIFY ? last->item->rev : 0;
+}
+
+bool replay_keeps_close(struct fs *fs, struct replay_commit *commit)
+{
+    commit->rev = replay_telling(fs, commit->ino);
+    if (!commit->rev || fs->replay->held ||
+        !(commit->is_unfinished || closing_of(fs->replay, commit->file)))
         return false;
-    replay_committed(
-        fs, &(struct replay_commit){
-                .file = file, .ino = c->ino, .rev = c->rev, .is_told_again = true, .close = close});
+    replay_committed(fs, commit);
     return true;
 }
 

@@ -25,7 +25,8 @@ int __wrap_fuse_req_getgroups(fuse_req_t req, int size, gid_t list[]);
 int __wrap_replica_writable(struct replica *r);
 void __wrap_replica_glance(struct replica *r, struct store_glance *out);
 void __wrap_replay_committed(struct fs *f, const struct replay_commit *commit);
-bool __wrap_replay_keeps_close(struct fs *f, uint64_t file, fuse_req_t close);
+bool __wrap_replay_keeps_close(struct fs *f, struct replay_commit *commit);
+int64_t __wrap_replay_telling(struct fs *f, uint64_t ino);
 void __wrap_pending_submit_patiently(struct fs *f, struct store_command *cmd);
 pid_t __wrap_proc_session(pid_t tid);
 pid_t __wrap_proc_tgid(pid_t tid);
@@ -99,10 +100,16 @@ void __wrap_replay_committed(struct fs *f, const struct replay_commit *commit)
         __wrap_fuse_reply_err(commit->close, 0);
 }
 
-bool __wrap_replay_keeps_close(struct fs *f, uint64_t file, fuse_req_t close)
+bool __wrap_replay_keeps_close(struct fs *f, struct replay_commit *commit)
 {
-    (void)f, (void)file, (void)close;
+    (void)f, (void)commit;
     return false;
+}
+
+int64_t __wrap_replay_telling(struct fs *f, uint64_t ino)
+{
+    (void)f, (void)ino;
+    return 0;
 }
 
 void __wrap_pending_submit_patiently(struct fs *f, struct store_command *cmd)
