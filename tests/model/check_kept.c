@@ -354,15 +354,17 @@ static void compare_log(int64_t after, int64_t last)
     buf_fini(&want.lines);
 }
 
-/* A time may lead to an earlier revision, but only to one at which the path was the same. */
+/* A time may lead to an earlier revision, but only to one at which the path was the same. From the
+ * compacted revision on, times are those of table time, which knows only tenths of a second. */
 static void compare_time(int64_t at)
 {
+    const int64_t compacted = kit_glance(&p.a).compacted;
     struct log missed = {&whole};
     struct store_revision r;
     int64_t found;
 
     if (store_revision_after(whole.r, at - 1, &r) || store_rev_at(p.a.r, r.time_ns, &found) ||
-        found < floor_rev || found >= kit_glance(&p.a).compacted)
+        found < floor_rev || found >= compacted || r.rev > compacted)
         return;
     missed.last = r.rev;
     EXPECT(found <= r.rev && !store_events(whole.r, found, append_event, &missed));
