@@ -250,10 +250,14 @@ reboot() {
 
 # ---- A real server ----
 
-# Each half is sent when the other members have what came before it.
+has_arrived() { [ -s "$M2/$T/in/upload" ] || [ -e "$S/done/upload" ]; }
+
+# The line pauses until the inbox has had its turn at the first part.
 upload_slowly() {
     head -c 40000 "$S/upload"
-    wait_until 10 test -s "$M2/$T/in/upload"
+    wait_until 10 has_arrived
+    echo >"$D/in/mark"
+    wait_until 10 test -e "$S/done/mark"
     tail -c +40001 "$S/upload"
 }
 
