@@ -32,7 +32,7 @@ pid_t __wrap_proc_session(pid_t tid);
 pid_t __wrap_proc_tgid(pid_t tid);
 bool __wrap_proc_is_in(pid_t tid, pid_t tgid);
 bool __wrap_proc_has_threads(pid_t tid);
-pid_t __wrap_proc_parent(pid_t tid);
+bool __wrap_proc_descends(pid_t tid, pid_t tgid);
 void __wrap_flock_fence(const struct handle *h, struct store_op *op);
 
 void __wrap_pending_submit(struct fs *f, struct store_command *cmd, const struct pending_call *call)
@@ -138,9 +138,9 @@ bool __wrap_proc_has_threads(pid_t tid)
     return tid % 10;
 }
 
-pid_t __wrap_proc_parent(pid_t tid)
+bool __wrap_proc_descends(pid_t tid, pid_t tgid)
 {
-    return tid == CHILD ? __wrap_proc_tgid(MAKER) : 0;
+    return __wrap_proc_is_in(tid == CHILD ? MAKER : tid, tgid) || __wrap_proc_is_in(tid, tgid);
 }
 
 void __wrap_flock_fence(const struct handle *h, struct store_op *op)

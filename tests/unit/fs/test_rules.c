@@ -21,7 +21,7 @@ static const struct {
     [OP_READ] = {"read", false, {"commit", "", "", "", "", "", ""}},
     [OP_USE] = {"use", false, {"commit", "unasked", "", "old join", "", "", ""}},
     [OP_SEEK] = {"seek", false, {"", "unasked", "", "unasked show", "", "", ""}},
-    [OP_CUT] = {"cut", false, {"send", "unasked", "", "old join", "", "", ""}},
+    [OP_CUT] = {"cut", false, {"commit", "unasked", "", "old join", "", "", ""}},
     [OP_SIZE] = {"size", true, {"commit", NULL, NULL, "", "", "", ""}},
     [OP_OPEN_READ] = {"open to read", true, {"", NULL, NULL, "appends", "", "", ""}},
     [OP_OPEN_SHARED] = {"open to share", true, {"", NULL, NULL, "old", "", "", ""}},
@@ -98,8 +98,8 @@ static void end(struct scene *s)
 static const char *what_comes_first(enum operation op, enum relation relation)
 {
     static const char *const names[][2] = {
-        {"-----", ""},    {"---w-", "unasked"}, {"---ww", "wait"}, {"c--w-", "appends"},
-        {"cc-w-", "old"}, {"cccww", "commit"},  {"sss--", "send"},
+        {"-----", ""},        {"---w-", "unasked"}, {"---ww", "wait"},
+        {"c--w-", "appends"}, {"cc-w-", "old"},     {"cccww", "commit"},
     };
     static char seen[PAST_N + 1];
 
