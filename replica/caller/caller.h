@@ -37,6 +37,17 @@ struct token_caller_put {
     bool is_first;
 };
 
+struct token_caller_lock { /* as in tokens.proto */
+    const char *name;
+    uint8_t id[STORE_KEY_SIZE];
+    uint32_t places, grace_ms, wait_ms;
+    struct store_bytes value;
+    int32_t pid;
+    bool is_done;
+    int patience_ms;        /* as below, from now on */
+    int64_t fence, sure_ms; /* the answer replaces them */
+};
+
 struct token_waiting {
     int cancel_fd;      /* may be -1 */
     int patience_ms;    /* how long a member may be silent */
@@ -79,6 +90,8 @@ int token_caller_get(struct token_caller *c, struct path_listing *listing, size_
                      size_t *end, struct buf *why);
 int token_caller_send_report(struct token_caller *c, const struct token_report *r, struct buf *why);
 int token_caller_put(struct token_caller *c, const struct token_caller_put *put, struct buf *why);
+/* QE_NOTSUP: the level of the cluster is too low. */
+int token_caller_lock(struct token_caller *c, struct token_caller_lock *lock, struct buf *why);
 
 /* Sends a request, and writes the reply to `fd`, but for its first line, which `head` gets.
  * QE_BUSY: the member has no memory for it now. QE_NOTSUP: its release takes none. QE_NOSPC: `fd`

@@ -20,6 +20,7 @@ struct token_caller {
     bool has_listing, shows_hurried;
     uint64_t above_sum;
     bool needs_proof; /* the member is not known by its key */
+    int64_t level;    /* of the store */
     int64_t until_s;
     bool is_asking; /* an Ask is open */
 };

@@ -16,6 +16,7 @@ struct member_hooks {
     void (*result)(struct replica *r, const struct store_result *result);
     bool (*is_local)(struct replica *r, uint64_t session, uint64_t seq);
     void (*lives)(struct replica *r, const struct store_life_event *events, size_t n);
+    void (*locks)(struct replica *r); /* some have changed; may be NULL */
     void (*lives_anew)(struct replica *r, struct store_reader *reader); /* after an install */
     void (*state)(struct replica *r, uint64_t index, int64_t rev, uint64_t hash);
     void (*compact)(struct replica *r); /* it is time to look at how much history there is */

@@ -219,6 +219,8 @@ void token_server_round(struct token_server *ts)
         else if (conn->stage == CONNECTION_WAITS && conn->hello && conn->barrier <= passed &&
                  ts->is_whole)
             welcomes_ns += welcomes_ns < WELCOMES_NS ? timed_welcome(ts, conn) : 0;
+        else if (conn->lock)
+            lock_call_look(ts, conn->lock);
         else if (conn->job)
             job_tick(ts, conn, now_ns);
         else if (conn->stage == CONNECTION_SERVED)

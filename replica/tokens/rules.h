@@ -14,6 +14,8 @@ enum {
     TOKEN_VALUE_MAX = 4096, /* of an announced file */
     TOKEN_TTL_MIN_MS = 3000,
     TOKEN_TTL_MAX_MS = 86400 * 1000,
+    TOKEN_GRACE_MAX_MS = 3600 * 1000, /* of a job under a lock */
+    TOKEN_PLACES_MAX = 9999,          /* of lock --limit, also on a mount */
     TOKEN_SECRETS_MAX = 8,        /* the present one, and those that are in their grace period */
     TOKEN_REQUEST_MAX = 80 << 20, /* 64 MiB of changes, and the names that were compared */
     TOKEN_UNTIL_SIZE = sizeof "2026-12-31T23:59:59Z",
@@ -24,6 +26,7 @@ enum token_right {
     TOKEN_WRITE,
     TOKEN_HISTORY,
     TOKEN_PUBLISH,
+    TOKEN_LOCK, /* its path is the name of a lock */
     TOKEN_BACKUP,
     TOKEN_RIGHTS
 };

@@ -55,8 +55,9 @@ static void check_lock(struct check *k, struct lock_thing *th, size_t i)
 {
     const struct lock_row *r = &th->rows[i];
     const struct session *ss = session_find(&k->s->sessions, r->session);
+    struct store_lease lease;
 
-    if (!ss || ss->member != r->member)
+    if (r->session & STORE_LEASE_SESSION ? lease_by_id(&k->s->conn, r->session ^ STORE_LEASE_SESSION, &lease) != 0 : !ss || ss->member != r->member)
         check_damage(k, "lock %" PRId64 " belongs to session %" PRIu64 " of member %" PRIu32 ", which does not exist", r->id, r->session, r->member);
     if (r->token < 0 || r->token > k->s->st.rev || r->request == 0 || r->first < 0 || r->last < r->first || r->id <= 0 ||
         (th->class != STORE_LOCK_RANGE && (r->first || r->last != INT64_MAX)) || (r->vhash && (th->class != STORE_LOCK_NAMED || !r->token)))

@@ -151,10 +151,21 @@ static int find(struct store *s, const struct txn *t, uint64_t id, struct store_
     return t->cmd->uid == 0 || t->cmd->uid == l->owner ? 0 : QE_PERM;
 }
 
+/* The same for a command that may shorten its life. */
+static int find_to_shorten(struct store *s, const struct txn *t, const struct store_op *op, struct store_lease *l)
+{
+    bool has_locks = false;
+    int err = find(s, t, op->ino, l);
+
+    if (!err && (op->lease != l->id || t->by_reader))
+        err = locks_any_of(s, STORE_LEASE_SESSION | l->id, &has_locks);
+    return !err && has_locks ? QE_BUSY : err;
+}
+
 static int set_ttl(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino)
 {
     struct store_lease was, is;
-    int err = ttl_ok(op->rev) ? find(s, t, op->ino, &was) : QE_INVAL;
+    int err = ttl_ok(op->rev) ? find_to_shorten(s, t, op, &was) : QE_INVAL;
 
     if (err)
         return err;
@@ -178,6 +189,8 @@ static int end(struct store *s, struct txn *t, const struct store_lease *l, cons
     struct store_lease is = *l;
     int err = lease_end(s, t, l, why, ino);
 
+    if (!err && *ino == 0)
+        err = locks_end_of(s, t, STORE_LEASE_SESSION | l->id);
     if (err || *ino == 0)
         return err ? err : event_life(s, &(struct store_life_event){.kind = STORE_LIFE_LEASE_GONE, .id = l->id});
     is.left_ns = LEASE_ENDING; /* whoever leads next goes on at once */
@@ -237,7 +250,7 @@ int op_lease(struct store *s, struct txn *t, const struct store_op *op, uint64_t
     switch (op->flags) {
     case STORE_LEASE_GRANT: case STORE_LEASE_GRANT_NUMBERED: return grant(s, t, op, ino);
     case STORE_LEASE_TTL: return set_ttl(s, t, op, ino);
-    case STORE_LEASE_REVOKE: err = find(s, t, op->ino, &l); return err ? err : end(s, t, &l, "revoked", ino);
+    case STORE_LEASE_REVOKE: err = find_to_shorten(s, t, op, &l); return err ? err : end(s, t, &l, "revoked", ino);
     case STORE_LEASE_EXPIRE: return expire(s, t, op, ino);
     case STORE_LEASE_CHECKPOINT: return checkpoint(s, t, op);
     default: return QE_INVAL;

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "store/base/failpoint.h"
+#include "store/state/lease.h"
 
 bool store_lock_name_ok(const char *name, size_t len)
 {
@@ -41,6 +42,37 @@ static int parse(const struct txn *t, const struct store_op *op, struct lock_thi
                            .first = range ? op->first : 0, .last = range ? op->last : INT64_MAX, .member = cmd->member, .uid = cmd->uid, .pid = cmd->pid};
     snprintf(r->comm, sizeof r->comm, "%s", cmd->comm);
     return 0;
+}
+
+/* Makes `r` a row of the lease that the operation names, if it names one. */
+static int act_for_lease(struct store *s, const struct txn *t, const struct store_op *op, struct lock_row *r)
+{
+    struct store_lease lease;
+    int err;
+
+    if (!op->lease || s->st.level < STORE_LEASE_LOCKS_LEVEL)
+        return 0;
+    if (t->by_reader || op->ino)
+        return t->by_reader ? QE_PERM : QE_INVAL;
+    err = lease_by_id(&s->conn, op->lease, &lease);
+    r->session = STORE_LEASE_SESSION | op->lease;
+    r->member = 0;
+    return err == QE_NOENT ? QE_STALE : err;
+}
+
+/* QE_EXIST: the owner holds or waits for a lock. Two members may ask for one lease at once. */
+static int check_is_first(struct store *s, const struct lock_row *want)
+{
+    sqlite3_stmt *q = conn_stmt(&s->conn, STMT_LOCK_OF_OWNER);
+    bool found = false;
+    int err;
+
+    bind_u(q, 1, want->session);
+    bind_u(q, 2, want->owner);
+    bind_i(q, 3, 0);
+    err = conn_row(&s->conn, q, &found);
+    conn_reset(q);
+    return !err && found ? QE_EXIST : err;
 }
 
 /* The one that the owner has of a thing of which it may have one. */
@@ -117,12 +149,17 @@ int op_lock(struct store *s, struct txn *t, const struct store_op *op, uint64_t 
     (void)ino;
     if (answer || op->request == 0 || op->flags & STORE_LOCK_WAITING)
         return QE_INVAL;
+    answer = act_for_lease(s, t, op, &want);
+    if (!answer && want.session & STORE_LEASE_SESSION)
+        answer = check_is_first(s, &want);
+    if (answer)
+        return answer;
     answer = lock_thing_take(s, &th);
     if (!answer)
         answer = ask(s, t, op, &th, &want);
     if (!err_is_fatal(answer))
         err = lock_thing_save(s, &th);
-    if (!err && (answer == 0 || answer == QE_QUEUED))
+    if (!err && (answer == 0 || answer == QE_QUEUED) && want.session == t->cmd->session)
         err = count_again(s, t);
     t->stands = true;
     lock_thing_fini(&th);
@@ -178,6 +215,8 @@ int op_unlock(struct store *s, struct txn *t, const struct store_op *op, uint64_
     int err = parse(t, op, &th, &what);
 
     (void)ino;
+    if (!err)
+        err = act_for_lease(s, t, op, &what);
     if (err)
         return err;
     if (op->flags & STORE_LOCK_WAITING && op->request == 0)
@@ -226,7 +265,7 @@ static int put_value(struct store *s, int64_t id, struct store_bytes value)
 
 int op_proclaim(struct store *s, struct txn *t, const struct store_op *op, uint64_t *ino)
 {
-    const struct lock_row me = {.session = t->cmd->session, .owner = op->owner};
+    struct lock_row me = {.session = t->cmd->session, .owner = op->owner};
     struct lock_thing th = {.class = STORE_LOCK_NAMED, .name = op->name};
     struct lock_row *had;
     int err;
@@ -236,7 +275,9 @@ int op_proclaim(struct store *s, struct txn *t, const struct store_op *op, uint6
         return QE_INVAL;
     if (op->bytes.len > STORE_LOCK_VALUE_MAX)
         return QE_2BIG;
-    err = lock_thing_take(s, &th);
+    err = act_for_lease(s, t, op, &me);
+    if (!err)
+        err = lock_thing_take(s, &th);
     had = err ? NULL : has(&th, &me);
     if (!err && (!had || had->token != op->rev))
         err = QE_STALE;

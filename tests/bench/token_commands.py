@@ -2,10 +2,11 @@
 """token_commands.py QUORUMFS: what commands with a token cost.
 
 It publishes over a round trip of 40 ms, and runs get and put by turns with etcdctl's, both with TLS on
-loopback. Run it by tests/lib/alone.sh, since its ports are fixed.
+loopback. Likewise it times the handover of a lock. Run it by tests/lib/alone.sh, since its ports are fixed.
 It needs etcd, etcdctl, openssl and strace."""
 
 import contextlib
+import fcntl
 import os
 import statistics
 import subprocess
@@ -28,7 +29,9 @@ def seconds(command: str) -> float:
 
 def start(stack: contextlib.ExitStack, command: str, probe: str) -> None:
     null = subprocess.DEVNULL
-    process = subprocess.Popen(command.split(), stdin=subprocess.PIPE, stdout=null, stderr=null)
+    process = subprocess.Popen(
+        command.split(), stdin=subprocess.PIPE, stdout=null, stderr=null
+    )
     stack.enter_context(process)
     stack.callback(process.terminate)
     deadline = time.monotonic() + 60
@@ -61,16 +64,47 @@ def publish(files: int) -> None:
 
 
 def compare(verb: str) -> None:
-    pairs = [(seconds(f"{QUORUMFS} {verb}"), seconds(f"{ETCDCTL} {verb}")) for _ in range(101)]
+    pairs = [
+        (seconds(f"{QUORUMFS} {verb}"), seconds(f"{ETCDCTL} {verb}"))
+        for _ in range(101)
+    ]
     ours, theirs = (statistics.median(column) * 1000 for column in zip(*pairs))
     print(f"{verb}: {ours:.1f} ms, etcdctl {theirs:.1f} ms, ratio {ours / theirs:.2f}")
+
+
+def handover_ms(lock: str, clients: int) -> float:
+    """From the end of one job to the start of the next, with that many waiting at first."""
+    job = "date +%s%N >>times; flock gate true; date +%s%N >>times"
+    gaps = []
+    for _ in range(21 if clients == 1 else 1):
+        Path("times").write_text("")
+        with open("gate", "w") as gate:
+            fcntl.flock(gate, fcntl.LOCK_EX)
+            command = [*lock.split(), "--", "sh", "-c", job]
+            processes = [subprocess.Popen(command) for _ in range(clients + 1)]
+            time.sleep(0.5 + clients / 20)  # they queue up
+        assert not any([process.wait() for process in processes]), f"{lock} has failed"
+        times = [int(line) for line in Path("times").read_text().split()]
+        gaps += [start - end for end, start in zip(times[1::2], times[2::2])]
+    return statistics.median(gaps) / 1e6
+
+
+def compare_locks(clients: int) -> None:
+    ours, theirs = (
+        handover_ms(f"{program} lock l", clients) for program in (QUORUMFS, ETCDCTL)
+    )
+    print(
+        f"handover of a lock, {clients} waiting: {ours:.1f} ms, etcdctl {theirs:.1f} ms"
+    )
 
 
 with tempfile.TemporaryDirectory() as scratch, contextlib.ExitStack() as servers:
     os.chdir(scratch)
     seconds(f"{QUORUMFS} init q --closed yes --listen 127.0.0.1:7500")
     start(
-        servers, f"{QUORUMFS} serve q", f"{QUORUMFS} token create b --publish b -o token --mount q"
+        servers,
+        f"{QUORUMFS} serve q",
+        f"{QUORUMFS} token create b --publish b --lock l -o token --mount q",
     )
     os.environ["QUORUMFS_TOKEN_FILE"] = "token"
     start(
@@ -92,3 +126,5 @@ with tempfile.TemporaryDirectory() as scratch, contextlib.ExitStack() as servers
         publish(count)
     compare("put b/k v")
     compare("get b/k")
+    compare_locks(1)
+    compare_locks(200)

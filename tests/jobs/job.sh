@@ -187,6 +187,31 @@ job_server() {
 
 serves() { curl -fs -m 10 --unix-socket "$out/server.$1.socket" http://localhost/; }
 
+# ---- A lock with a token ----
+
+# As job_hold, from this machine's network. Its rival is on a mount, and no event excuses two holders.
+job_token_hold() {
+    nsenter --net="/run/netns/$QFS_NETNS-$me" "$QUORUMFS" lock "$name.$me" --token-file "$out/lock.token" -- \
+        flock -n -E 99 "$out/token.$me" sh "$0" token_work "$me" "$name" "$out"
+    case $? in
+    0) return ;;
+    99) wrong "two jobs hold $name.$me" ;;
+    *) ! grep -q 'is lost' "$report.output" || wrong "the lock is lost" ;;
+    esac
+    return 1
+}
+job_token_work() { pace; }
+
+job_token_rival() {
+    sleep 0.5
+    "$QUORUMFS" lock "$name.$next" --mount "$mount" --timeout 0 -- flock -n -E 99 "$out/token.$next" true
+    case $? in
+    0 | 75) ;;
+    99) wrong "two jobs hold $name.$next" ;;
+    *) return 1 ;;
+    esac
+}
+
 while runs; do
     round=$((round + 1))
     if "job_$job"; then

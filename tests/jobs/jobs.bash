@@ -1,10 +1,11 @@
 # shellcheck shell=bash
 # Runs the jobs of job.sh on three machines, and judges them. Loaded behind lib/cluster.
 
-COLUMNS_OF_TABLE=(echo echo+sync read watch lease lock)
+COLUMNS_OF_TABLE=(echo echo+sync read watch lease lock token)
 declare -gA JOBS_OF=(
     [echo]='append create replace slow locked' [echo+sync]='synced abandon' [read]='read wildcard'
     [watch]=watch [lease]='renew alive register' [lock]='lock hold rival server'
+    [token]='token_hold token_rival'
 )
 
 # jobs_start [JOB...]: each job has a session of its own, as under cron. Neighbours differ in their shell.
@@ -14,6 +15,8 @@ jobs_start() {
     OUT=$QFS_ROOT/out.$T MACHINES=(1 2 3)
     mkdir "$OUT" "$M1/$T" "$M1/$T"/{conf,{create,abandon}.{1,2,3}}
     for n in value.{1,2,3} quiet conf/{a,b}.conf; do write_on 1 "$T/$n" '<0>'; done
+    [[ ${JOBS[*]} != *token* ]] ||
+        "$QUORUMFS" token create "$T" --lock="$T".{1,2,3} --mount "$M1" -o "$OUT/lock.token"
     for job in "${JOBS[@]}"; do
         for n in 1 2 3; do
             touch "$OUT/$job.$n".{ok,failed,wrong}
@@ -121,6 +124,7 @@ is_excepted() { # is_excepted COLUMN JOB N
         ;;
     read/wildcard) [ -e "$OUT/outage.$3" ] ;;
     lease/*) [ -e "$OUT/expired.$3" ] ;;
+    token/token_hold) [ -e "$OUT/expired.$3" ] || [ -e "$OUT/doubt.$3" ] && ! grep -q 'two jobs' "$OUT/$2.$3.wrong" ;;
     lock/rival | lock/server) [ -e "$OUT/expired.$(($3 % 3 + 1))" ] ;;
     *) return 1 ;;
     esac

@@ -34,7 +34,7 @@ settings: {}
 # Access tokens. The members put each into a Secret, under the key "token". For example:
 #
 #   ci:
-#     publish: [conf]     # the rights are read, announce, history and publish, and "backup: true"
+#     publish: [conf]     # the rights are read, announce, history, publish and lock, and "backup: true"
 #   app:
 #     read: [conf]
 #     namespace: shop     # of the Secret; default: that of the members

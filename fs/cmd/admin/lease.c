@@ -85,9 +85,12 @@ int client_lease_revoke(struct client *c)
                            "check with quorumfs lease list",
                            name);
     if (error)
-        return client_fail(c, "cannot revoke the lease \"%s\": %s", name,
-                           error == EPERM ? "only its owner or root may do this"
-                                          : client_strerror(error));
+        return client_fail(
+            c, "cannot revoke the lease \"%s\": %s", name,
+            error == EPERM ? "only its owner or root may do this"
+            : error == EBUSY
+                ? "a job with a token has its lock by it; end that job, or revoke the token"
+                : client_strerror(error));
     printf("revoked the lease %s\n", name);
     return 0;
 }

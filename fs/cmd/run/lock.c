@@ -3,7 +3,9 @@
  * With --limit N there are N places, the locks NAME.1 to NAME.N. A process holds NAME.queue while
  * it looks for a free place, so places are given in the order of arrival. It takes NAME shared
  * before its place, which excludes those without --limit. NAME is granted in the order of arrival
- * too, so neither kind starves the other. */
+ * too, so neither kind starves the other.
+ *
+ * With a token, a member takes the same locks for a lease (token_lock.h). */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -15,7 +17,9 @@
 #include <sys/eventfd.h>
 #include <sys/file.h>
 #include <sys/inotify.h>
+#include <sys/prctl.h>
 #include <sys/time.h>
+#include <sys/wait.h>
 #include <sys/xattr.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -27,13 +31,14 @@
 #include "fs/cmd/endpoint/endpoint.h"
 #include "fs/cmd/endpoint/mount/control.h"
 #include "fs/cmd/endpoint/mount/mount.h"
+#include "fs/cmd/endpoint/open.h"
+#include "fs/cmd/endpoint/request/token_lock.h"
 #include "fs/common/progress.h"
 #include "fs/common/settings/value.h"
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
 enum {
-    PLACES_MAX = 9999,
     TICK_MS = 100,        /* between two looks at the lock */
     LOOK_AGAIN_MS = 1000, /* for a free place: a release by flock(2) causes no event here */
     VALUE_MAX = 4095,     /* a newline follows */
@@ -42,8 +47,9 @@ enum {
 struct lock {
     struct client *c;
     const char *name;
-    int64_t places;     /* 0: no --limit */
-    int64_t timeout_ns; /* -1: none */
+    struct token_lock *by_token; /* NULL: it is on a mount */
+    int64_t places;              /* 0: no --limit */
+    int64_t timeout_ns;          /* -1: none */
     int64_t deadline_ns;
     int64_t session_ttl_ns, grace_ns;
     bool has_waited; /* a running member has had its request */
@@ -111,6 +117,8 @@ static int share_name(struct lock *l, bool waits)
 
 static void give_back(struct lock *l)
 {
+    if (l->by_token)
+        token_lock_give_back(l->by_token);
     if (l->fd >= 0)
         close(l->fd);
     if (l->shared >= 0)
@@ -243,24 +251,34 @@ static int explain_failure(struct lock *l, int error)
     return client_fail(l->c, "cannot take the lock \"%s\": %s", l->name, client_strerror(error));
 }
 
-static int take(struct lock *l)
+static int take_on_mount(struct lock *l)
 {
-    const char *name = client_keep(l->c, show_escaped(l->name));
-    struct progress progress = {.doing = client_format(l->c, "waiting for the lock \"%s\"", name)};
     int error;
 
-    progress_begin(&progress);
-    l->deadline_ns = clock_boottime_ns() + l->timeout_ns;
     if (l->timeout_ns > 0)
         set_alarm(l->timeout_ns);
     error = take_over_restarts(l);
     if (l->timeout_ns > 0)
         set_alarm(0);
-    progress_end(&progress);
     /* A busy queue does not mean that all places are taken. */
     if (l->places && error == EAGAIN)
         error = take_place(l, false);
     return error ? explain_failure(l, error) : 0;
+}
+
+static int take(struct lock *l)
+{
+    const char *name = client_keep(l->c, show_escaped(l->name));
+    struct progress progress = {.doing = client_format(l->c, "waiting for the lock \"%s\"", name)};
+    int status;
+
+    progress_begin(&progress);
+    l->deadline_ns = clock_boottime_ns() + l->timeout_ns;
+    status = l->by_token
+                 ? token_lock_take(l->by_token, l->timeout_ns < 0 ? INT64_MAX : l->deadline_ns)
+                 : take_on_mount(l);
+    progress_end(&progress);
+    return status == TOKEN_LOCK_BUSY ? explain_failure(l, EAGAIN) : status;
 }
 
 /* If the lock was lost before the token was read, that is the token of the next holder. So the
@@ -305,6 +323,28 @@ static void *watch_lock(void *data)
     return NULL;
 }
 
+static void *renew_lock(void *data)
+{
+    struct lock *l = data;
+
+    token_lock_renew(l->by_token, l->done);
+    l->lost = token_lock_loss(l->by_token, &(int64_t){0}) != NULL;
+    return NULL;
+}
+
+static const char *hold_by_token(struct lock *l, struct child *child)
+{
+    const char *lost;
+
+    child->withholds_status = true;
+    while (!(lost = token_lock_loss(l->by_token, &child->grace_ns))) {
+        child->withholds_status = child->pid != 0; /* it has ended under the lock */
+        if (child_wait(child, TICK_MS * MS))
+            break;
+    }
+    return lost;
+}
+
 /* Returns why the lock is lost, or NULL when the job has ended. A member renews its session
  * after a third of session-ttl, so one that is silent for half of it has the lock still. Ticks are
  * counted, not time: this process may have been stopped itself. */
@@ -340,8 +380,9 @@ static int keep(struct child *child, void *data)
     int error;
 
     l->done = eventfd(0, EFD_CLOEXEC);
-    error = l->done < 0 ? errno : pthread_create(&watcher, NULL, watch_lock, l);
-    lost = error ? strerror(error) : hold(l, child);
+    error = l->done < 0 ? errno
+                        : pthread_create(&watcher, NULL, l->by_token ? renew_lock : watch_lock, l);
+    lost = error ? strerror(error) : l->by_token ? hold_by_token(l, child) : hold(l, child);
     if (lost) {
         client_warn("the lock \"%s\" is lost, so \"%s\" has to end: %s", l->name, l->c->run[0],
                     lost);
@@ -352,8 +393,11 @@ static int keep(struct child *child, void *data)
         pthread_join(watcher, NULL);
     }
     if (!lost && l->lost)
-        client_warn("the lock \"%s\" is lost, so the last writes of \"%s\" may have been dropped",
-                    l->name, l->c->run[0]);
+        client_warn(
+            l->by_token
+                ? "the lock \"%s\" was lost as \"%s\" ended"
+                : "the lock \"%s\" is lost, so the last writes of \"%s\" may have been dropped",
+            l->name, l->c->run[0]);
     if (l->done >= 0)
         close(l->done);
     if (has_ended) /* a member that was only slow has the lock still */
@@ -361,20 +405,40 @@ static int keep(struct child *child, void *data)
     return lost || l->lost ? OPTS_EXIT_FAILED : 0;
 }
 
+/* On a mount, what the job has started holds the lock by its descriptors if the keeper is killed.
+ * With a token nothing does, so this process adopts it and ends it. */
+static int run_job(struct lock *l)
+{
+    struct child orphans = {.signals = -1, .wrapper = -1};
+    int status;
+
+    if (l->by_token) {
+        if (!waitid(P_ALL, 0, &(siginfo_t){0}, WEXITED | WNOHANG | WNOWAIT)) /* from before exec */
+            pid_list_add_descendants(&orphans.daemons, &(struct pid_list){0});
+        (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+    }
+    status = child_run(l->c, (int[]){l->fd, l->shared}, l->grace_ns, keep, l);
+    if (l->by_token && l->c->why->len && child_end(&orphans))
+        give_back(l);
+    free(orphans.daemons.pids);
+    return status;
+}
+
 /* ---- Arguments ---- */
 
 /* NAME may be the path of a file in .quorum/locks. */
-static int find_lock(struct lock *l)
+static int find_lock(struct lock *l, struct token_lock *by_token)
 {
     static const char locks[] = ".quorum/locks";
     struct client *c = l->c;
     const char *word = c->words[0], *slash = strrchr(word, '/'), *dir = NULL;
     const char *suffix = l->places ? ".queue" : "";
+    const bool takes_token = endpoint_takes_token(c, word);
 
-    l->name = slash ? slash + 1 : word;
-    if (slash)
+    l->name = slash && !takes_token ? slash + 1 : word;
+    if (slash && !takes_token)
         dir = path_resolve(c, client_format(c, "%.*s/", (int)(slash - word), word), true);
-    if (slash && !dir)
+    if (slash && !takes_token && !dir)
         return client_fail(c, "cannot look at \"%s\": %s", word, client_strerror(errno));
     if (!store_lock_name_ok(client_format(c, "%s%s", l->name, suffix),
                             strlen(l->name) + strlen(suffix)) ||
@@ -383,14 +447,18 @@ static int find_lock(struct lock *l)
                             "bad name \"%s\" for a lock: allowed are up to %zu bytes, "
                             "without a slash, and without a dot at the beginning",
                             word, 200 - strlen(suffix));
-    return mount_open(c, dir);
+    if (!takes_token)
+        return mount_open(c, dir);
+    l->by_token = by_token;
+    return token_lock_open(by_token, c, l->places, l->grace_ns);
 }
 
 int client_lock(struct client *c)
 {
     struct lock l = {.c = c, .timeout_ns = -1, .grace_ns = SECOND, .fd = -1, .shared = -1};
+    struct token_lock by_token = {0};
     struct watchdog watchdog;
-    int status = client_number(c, CLIENT_LIMIT, PLACES_MAX, &l.places);
+    int status = client_number(c, CLIENT_LIMIT, TOKEN_PLACES_MAX, &l.places);
 
     if (!status)
         status = client_time(c, CLIENT_TIMEOUT, &l.timeout_ns);
@@ -401,14 +469,14 @@ int client_lock(struct client *c)
     if (status)
         return status;
     watchdog_start(&watchdog, l.timeout_ns);
-    status = find_lock(&l);
+    status = find_lock(&l, &by_token);
     if (!status)
         status = take(&l);
     watchdog_stop(&watchdog);
-    if (!status)
+    if (!status && !l.by_token)
         status = prepare(&l);
     if (!status)
-        return child_run(c, (int[]){l.fd, l.shared}, l.grace_ns, keep, &l);
+        return run_job(&l);
     give_back(&l);
     return status;
 }

@@ -70,10 +70,10 @@ securityContext:
 {{- $taken := dict (printf "%s/%s-state" .Release.Namespace .Release.Name) "the members' state" }}
 {{- range $name, $token := $tokens }}
   {{- $rights := $token.backup | default false | ternary (list "--backup") list }}
-  {{- range $right := list "read" "announce" "history" "publish" }}
+  {{- range $right := list "read" "announce" "history" "publish" "lock" }}
     {{- range get $token $right | default list }}{{ $rights = append $rights (printf "--%s=%s" $right .) }}{{ end }}
   {{- end }}
-  {{- if not $rights }}{{ fail (printf "tokens.%s needs a right: read, announce, history, publish or backup" $name) }}{{ end }}
+  {{- if not $rights }}{{ fail (printf "tokens.%s needs a right: read, announce, history, publish, lock or backup" $name) }}{{ end }}
   {{- $row := dict "name" $name "rights" $rights "secret" ($token.secret | default (printf "%s-%s" $.Release.Name $name)) }}
   {{- $namespace := $token.namespace | default $.Release.Namespace }}
   {{- if ne $namespace $.Release.Namespace }}{{ $_ := set $row "namespace" $namespace }}{{ end }}
