@@ -29,9 +29,7 @@ def seconds(command: str) -> float:
 
 def start(stack: contextlib.ExitStack, command: str, probe: str) -> None:
     null = subprocess.DEVNULL
-    process = subprocess.Popen(
-        command.split(), stdin=subprocess.PIPE, stdout=null, stderr=null
-    )
+    process = subprocess.Popen(command.split(), stdin=subprocess.PIPE, stdout=null, stderr=null)
     stack.enter_context(process)
     stack.callback(process.terminate)
     deadline = time.monotonic() + 60
@@ -64,10 +62,7 @@ def publish(files: int) -> None:
 
 
 def compare(verb: str) -> None:
-    pairs = [
-        (seconds(f"{QUORUMFS} {verb}"), seconds(f"{ETCDCTL} {verb}"))
-        for _ in range(101)
-    ]
+    pairs = [(seconds(f"{QUORUMFS} {verb}"), seconds(f"{ETCDCTL} {verb}")) for _ in range(101)]
     ours, theirs = (statistics.median(column) * 1000 for column in zip(*pairs))
     print(f"{verb}: {ours:.1f} ms, etcdctl {theirs:.1f} ms, ratio {ours / theirs:.2f}")
 
@@ -90,12 +85,8 @@ def handover_ms(lock: str, clients: int) -> float:
 
 
 def compare_locks(clients: int) -> None:
-    ours, theirs = (
-        handover_ms(f"{program} lock l", clients) for program in (QUORUMFS, ETCDCTL)
-    )
-    print(
-        f"handover of a lock, {clients} waiting: {ours:.1f} ms, etcdctl {theirs:.1f} ms"
-    )
+    ours, theirs = (handover_ms(f"{program} lock l", clients) for program in (QUORUMFS, ETCDCTL))
+    print(f"handover of a lock, {clients} waiting: {ours:.1f} ms, etcdctl {theirs:.1f} ms")
 
 
 with tempfile.TemporaryDirectory() as scratch, contextlib.ExitStack() as servers:

@@ -110,9 +110,21 @@ exits_with() {
     ends_with 1 'end that job, or revoke the token' quorumfs lease revoke "$lease" --mount "$M1"
     fails_with busy dd of="$M1/.quorum/leases/$lease/ttl" conv=fsync <<<1
     same holders "$(rows holds)" 1
+}
+
+@test "a restored cluster lets a lock of the backup pass on only when its lease has expired" {
+    set_session_ttl 5s
+    by_token a && have_run a
+    by_token b && has_rows waits 1
+    set_session_ttl 20s
     quorumfs backup "$M1" backup.db
-    quorumfs restore backup.db restored
-    quorumfs check restored
+    quorumfs restore backup.db data
+    quorumfs check data
+    QUORUMFS_ETCD=unix:$S/etcd "$QUORUMFS" serve data >>out 2>&1 3>&- &
+    jobs+=("$!")
+    wait_until 60 eval 'quorumfs status data --locks >listed'
+    same rows "$(grep -o '\(holds\|waits\) exclusive' listed)" 'holds exclusive'
+    wait_until 60 eval "quorumfs status data --locks | grep 'no lock is held'"
 }
 
 @test "a killed command or keeper leaves no process, and then no lock" {
@@ -154,13 +166,13 @@ exits_with() {
     old=$("$QFS_LIB/release.sh" 23266ff0) || skip 'this source has no history'
     "$old" init data --closed yes --listen "127.0.0.1:$(free_port)"
     for program in "$old" "$QUORUMFS"; do
-        "$program" serve data >>out 2>&1 3>&- &
+        QUORUMFS_ETCD=unix:$S/etcd "$program" serve data >>out 2>&1 3>&- &
         jobs=("$!")
         wait_until 60 quorumfs status data
         [ -e old.token ] || "$old" token create old --read x --mount data -o old.token
         ends_with 1 'set level 8' quorumfs token update old --lock db --mount data
         ends_with 1 'set level 8' quorumfs lock db --token-file old.token -- true
-        [ "$program" != "$old" ] || { kill "$!" && wait "$!"; }
+        [ "$program" != "$old" ] || { kill "${jobs[0]}" && wait "${jobs[0]}"; }
     done
     quorumfs config set level 8 --mount data
     quorumfs token update old --lock db --mount data
