@@ -44,8 +44,8 @@ struct token_caller_lock { /* as in tokens.proto */
     struct store_bytes value;
     int32_t pid;
     bool is_done;
-    int patience_ms;        /* as below, from now on */
-    int64_t fence, sure_ms; /* the answer replaces them */
+    int cancel_fd, patience_ms; /* as below, from now on */
+    int64_t fence, sure_ms;     /* the answer replaces them */
 };
 
 struct token_waiting {

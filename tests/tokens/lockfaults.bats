@@ -43,7 +43,7 @@ start_rival() { # start_rival N
 
 rival_runs() { wait_until 60 grep rival ran; }
 passes_on_safely() { rival_runs && absent second && wait_until 60 grep 'is lost' out; }
-its_member() { in_netns 4 ss -Htn state established | grep -oP '10\.77\.0\.\K[123](?=:)'; }
+its_member() { in_netns 4 ss -Htnp state established | grep qfs-keeper | grep -oP '10\.77\.0\.\K[123](?=:)'; }
 has_other_member() { its_member | grep -vx "$1"; }
 
 @test "a holder that is cut off ends its job first, however long its grace is" {

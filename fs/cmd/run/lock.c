@@ -418,6 +418,8 @@ static int run_job(struct lock *l)
         (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
     }
     status = child_run(l->c, (int[]){l->fd, l->shared}, l->grace_ns, keep, l);
+    if (l->by_token)
+        token_lock_disconnect(l->by_token);
     if (l->by_token && l->c->why->len && child_end(&orphans))
         give_back(l);
     free(orphans.daemons.pids);

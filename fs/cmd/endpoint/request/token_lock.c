@@ -61,14 +61,17 @@ static int ask(struct token_lock *t)
 
     if (status)
         return status;
+    t->call.cancel_fd = conn->cancel_fd;
     err = token_caller_lock(conn->caller, &t->call, &why);
     t->has_asked = t->has_asked || (err != QE_NOTSUP && err != QE_ACCES);
     if (err)
         return token_conn_fail(conn, err, &why);
     conn->failures = 0;
     conn->err = 0;
+    /* Waiters come in crowds, which must not all connect anew when a member is slow. */
     if (t->call.sure_ms > 0)
-        conn->most_ms = t->call.patience_ms = (int)(t->call.sure_ms / PATIENCE_PARTS) + 1;
+        conn->most_ms = t->call.patience_ms =
+            (int)(t->call.sure_ms / (t->call.fence ? PATIENCE_PARTS : 2)) + 1;
     if (t->call.fence)
         t->until_ns = sent_ns + (t->call.sure_ms - t->call.sure_ms / MARGIN_PARTS) * MS;
     return 0;
@@ -128,7 +131,6 @@ static int open_stop_signals(const sigset_t *blocked_before)
     return signalfd(-1, &stops, SFD_CLOEXEC);
 }
 
-/* The keeper makes a connection of its own, since two processes cannot share one of TLS. */
 int token_lock_take(struct token_lock *t, int64_t deadline_ns)
 {
     struct token_conn *conn = &t->conn;
@@ -140,8 +142,6 @@ int token_lock_take(struct token_lock *t, int64_t deadline_ns)
     if (conn->cancel_fd < 0)
         return client_fail(c, "cannot wait for signals: %s", strerror(errno));
     status = wait_for_turn(t, deadline_ns);
-    token_caller_close(conn->caller);
-    conn->caller = NULL;
     close(conn->cancel_fd);
     conn->cancel_fd = -1;
     if (status && conn->err == QE_ACCES) {
@@ -156,6 +156,12 @@ int token_lock_take(struct token_lock *t, int64_t deadline_ns)
 
 /* ---- Holding it ---- */
 
+void token_lock_disconnect(struct token_lock *t)
+{
+    token_caller_close(t->conn.caller);
+    t->conn.caller = NULL;
+}
+
 /* The timer lets a keeper that was stopped go on in time to end the job. */
 void token_lock_renew(struct token_lock *t, int done)
 {
@@ -169,7 +175,7 @@ void token_lock_renew(struct token_lock *t, int done)
         t->refusal = "there is no timer to watch it";
         return;
     }
-    for (int64_t pause_ms = 0; !t->refusal; client_release(c, mark)) {
+    for (int64_t pause_ms = t->call.sure_ms / RENEWAL_PARTS; !t->refusal; client_release(c, mark)) {
         const struct itimerspec at = {.it_interval = {0, RETRY_MS * MS},
                                       .it_value = {t->until_ns / SECOND, t->until_ns % SECOND}};
 
@@ -202,8 +208,6 @@ void token_lock_give_back(struct token_lock *t)
     struct client *c = t->conn.c;
     const char *why = client_format(c, "%s", buf_cstr(c->why));
 
-    token_caller_close(t->conn.caller); /* it may have been cancelled */
-    t->conn.caller = NULL;
     t->conn.cancel_fd = -1;
     t->call.is_done = true;
     if (t->has_asked && !token_conn_is_refused(&t->conn) && ask(t) && ask(t))

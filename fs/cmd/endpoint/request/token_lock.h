@@ -22,6 +22,8 @@ struct token_lock {
 int token_lock_open(struct token_lock *t, struct client *c, int64_t places, int64_t grace_ns);
 /* Sets QUORUMFS_TOKEN. TOKEN_LOCK_BUSY: the deadline has passed. */
 int token_lock_take(struct token_lock *t, int64_t deadline_ns);
+/* For the wrapper, whose connection the keeper has taken over. It sends nothing. */
+void token_lock_disconnect(struct token_lock *t);
 /* Runs on a thread of the keeper until the eventfd `done` is written. */
 void token_lock_renew(struct token_lock *t, int done);
 /* NULL, or why the job has to end. Then the grace is shortened by the time that this comes late. */
