@@ -1,15 +1,13 @@
 #!/bin/bash
-# Service discovery: each instance of a service is a file services/NAME/INSTANCE that holds HOST:PORT. This keeps a load balancer's list of
-# them up to date.
+# Service discovery on a mount: each instance of a service is a file services/NAME/INSTANCE that holds HOST:PORT. This writes them to OUT, as an
+# upstream block of nginx, and runs COMMAND if that has changed. To keep it up to date:
 #
-#   upstreams.sh TREE/services NAME OUT [COMMAND...]    writes OUT, an nginx upstream block, and runs COMMAND after each change of it
-#   upstreams.sh --once TREE/services NAME OUT          only writes it
+#   quorumfs watch --latest TREE/services/NAME -- upstreams.sh --once TREE/services NAME OUT [COMMAND...]
 #
-# An instance announces itself with `echo 10.0.0.7:80 > TREE/services/web/$(hostname)` and takes itself away with rm. A list that would be
-# empty is not written: the balancer keeps the last instances that were known. Hidden files and backups, whose names end in ~, are no instances.
+# A list that would be empty is not written: the balancer keeps the last instances that were known. Hidden files and backups, whose names end
+# in ~, are no instances. While the tree is unreadable, OUT stays as it is, and the script fails.
 #
-# While the tree is unreadable, OUT stays as it is, and --once fails. COMMAND is repeated until it has succeeded, as on-change.sh describes.
-# The empty file OUT.pending exists until then, so that the next start of this script repeats it too.
+# The empty file OUT.pending exists until COMMAND has succeeded, so that the next run repeats it.
 set -euo pipefail
 
 read_address() { # read_address FILE: sets `address`, which is empty if the file has gone or is private
@@ -82,11 +80,6 @@ update() {
     fi
 }
 
-case ${1:-} in
-    --once) shift; [ $# -eq 3 ] || { echo "usage: $0 --once SERVICES NAME OUT" >&2; exit 2; }; update "$@" ;;
-    *)
-        [ $# -ge 3 ] || { echo "usage: $0 SERVICES NAME OUT [COMMAND...]" >&2; exit 2; }
-        mkdir -p "$1/$2"
-        export -f read_address print_servers is_in_tree is_unknown update
-        exec "$(dirname "$0")/on-change.sh" "$1/$2" bash -eo pipefail -c 'update "$@"' update "$@" ;;
-esac
+[[ ${1:-} == --once && $# -ge 4 ]] ||
+    { echo "usage: quorumfs watch --latest SERVICES/NAME -- $0 --once SERVICES NAME OUT [COMMAND...]" >&2; exit 2; }
+update "${@:2}"

@@ -16,10 +16,9 @@ teardown() {
 @test "systemd accepts the units" {
     mkdir -p "$S/units"
     local unit
-    for unit in quorumfs quorumfs-serve quorumfs-follow quorumfs-join quorumfs-wait quorumfs-{,re}protect config-reload; do
+    for unit in quorumfs quorumfs-serve quorumfs-follow quorumfs-join quorumfs-wait quorumfs-{,re}protect; do
         cp "$QFS_EXAMPLES/systemd/$unit@.service" "$S/units/$unit@q.service"
     done
-    cp "$QFS_EXAMPLES/systemd/config-reload@.path" "$S/units/config-reload@q.path"
     cp "$QFS_EXAMPLES/systemd/quorumfs-join@.timer" "$S/units/quorumfs-join@q.timer"
     cp "$QFS_EXAMPLES/systemd/quorumfs-users@.target" "$S/units/quorumfs-users@q.target"
     # The programs that a unit starts need not be installed on this machine.

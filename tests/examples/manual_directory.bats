@@ -16,7 +16,7 @@ case $* in
     daemon-reload) ;;
     'reload nginx') nginx -s reload ;;
     'start nginx-reload')
-        command=$(sed -n "s|^ExecStart=/usr/share/doc/quorumfs|exec $QFS_ROOT|p" /etc/systemd/system/nginx-reload.service)
+        command=$(sed -n "s|^ExecStart=|exec |p" /etc/systemd/system/nginx-reload.service)
         setsid sh -c "$command" >/run/reload.log 2>&1 &
         echo $! >/run/reload.pid
         ;;

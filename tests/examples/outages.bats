@@ -26,9 +26,9 @@ begin_watchers() {
     on 1 rev >"$S/state"
     write_on 1 "$T/topic/a" a
     start sub subscribe.sh "$M1" "$T/topic" "$S/state" cat
-    start watch on-change.sh "$M1/$T/conf" cat "$M1/$T/conf/f"
+    start watch quorumfs watch --latest "$M1/$T/conf" -- cat "$M1/$T/conf/f"
     start service quorumfs announce --ttl "$TTL" "$M1/$T/web/a" 10.0.0.7:80 -- "${JOB[@]}" "$S/never"
-    start list upstreams.sh "$M1/$T" web "$S/list" cp "$S/list" "$S/loaded"
+    start list quorumfs watch --latest "$M1/$T/web" -- "$QFS_EXAMPLES/upstreams.sh" --once "$M1/$T" web "$S/list" cp "$S/list" "$S/loaded"
     start worker work-queue.sh "$M1/$T" "${JOB[@]}" "$S/finish"
     prints sub a
     prints worker begun
@@ -110,17 +110,17 @@ check_jobs() {
     check_barriers
 }
 
-@test "the scripts go on after a loss of the majority, and on-change.sh runs its command again" {
+@test "the scripts go on after a loss of the majority, and watch --latest runs its command again" {
     on 1 restart HUP --timeout 10s # reads wait so long
     wait_all_serve
     begin_watchers
     begin_barriers "$M1"
     begin_jobs "$M1"
-    start root on-change.sh "$M1" echo run
+    start root quorumfs watch --latest "$M1" -- echo run
     wait_until 10 test -s "$S/root.out"
     on 2 away KILL
     on 3 away KILL
-    for name in watch root; do wait_until 10 grep 'waiting to watch' "$S/$name.err"; done
+    for name in watch root; do wait_until 10 grep 'waiting for the cluster' "$S/$name.err"; done
     touch "$S/finish"
     fails_with 'timed out' "$QFS_EXAMPLES/upstreams.sh" --once "$M1/$T" web "$S/once"
     fails_with 'timed out' "$QFS_EXAMPLES/cron-once.sh" "$M1" other 1 true

@@ -123,7 +123,7 @@ end_when_idle() {
 
 # start_as_user NAME SCRIPT ARGUMENT...
 start_as_user() {
-    cp "$QFS_EXAMPLES/$2" "$S"
+    if [ "$2" = quorumfs ]; then cp "$QUORUMFS" "$S/$2"; else cp "$QFS_EXAMPLES/$2" "$S"; fi
     chown -R 1234 "$S"
     QFS_EXAMPLES=/usr/bin start "$1" setpriv --reuid 1234 --regid 1234 --clear-groups "$S/$2" "${@:3}"
 }
@@ -182,8 +182,8 @@ start_as_user() {
     prints sub 'a b'
 }
 
-@test "a user's on-change.sh watches a directory that was private at first" {
-    start_as_user watch on-change.sh topic sh -c 'cat topic/*/a 2>/dev/null || ls topic; echo run'
+@test "a user's watch --latest watches a directory that was private at first" {
+    start_as_user watch quorumfs watch --latest topic -- sh -c 'cat topic/*/a 2>/dev/null || ls topic; echo run'
     wait_until 10 grep run "$S/watch.out"
     mkdir -m 700 topic/abc
     wait_until 10 grep abc "$S/watch.out"
@@ -210,7 +210,7 @@ start_as_user() {
     PATH=$S/bin:$PATH subscribe cat
     prints sub a:1
     for name in unknown topic; do PATH=$S/bin:$PATH "$QFS_EXAMPLES/upstreams.sh" --once . $name "$S/list"; done
-    PATH=$S/bin:$PATH start watch on-change.sh topic/directory sh -c 'ls -d topic/directory || echo gone'
+    PATH=$S/bin:$PATH start watch quorumfs watch --latest topic/directory -- sh -c 'ls -d topic/directory || echo gone'
     wait_until 10 test -s "$S/watch.out"
     mkdir "$txn.2"
     rm -r "$txn.2/tree/$t/topic/directory"
@@ -240,15 +240,15 @@ start_as_user() {
     prints worker 'a b c'
 }
 
-@test "on-change.sh repeats a failed command with growing pauses" {
-    start watch on-change.sh topic sh -c 'echo run; [ "$(wc -l <"$0")" -ge 3 ]' "$S/watch.out"
+@test "watch --latest repeats a failed command with growing pauses" {
+    start watch quorumfs watch --latest topic -- sh -c 'echo run; [ "$(wc -l <"$0")" -ge 3 ]' "$S/watch.out"
     wait_until 10 awk 'END { exit NR < 3 }' "$S/watch.out"
     same pauses "$(grep -oP 'again in \K\d+' "$S/watch.err" | xargs)" '1 2'
 }
 
-@test "on-change.sh runs its command while the writes go on" {
+@test "watch --latest runs its command while the writes go on" {
     local end=$((SECONDS + PATIENCE * STRETCH))
-    start watch on-change.sh topic sh -c 'echo run; [ ! -e topic/f ] || : >"$0"' "$S/seen"
+    start watch quorumfs watch --latest topic -- sh -c 'echo run; [ ! -e topic/f ] || : >"$0"' "$S/seen"
     wait_until 10 test -s "$S/watch.out"
     until [ -e "$S/seen" ]; do
         ((SECONDS < end))
@@ -258,9 +258,9 @@ start_as_user() {
 }
 
 # bats test_tags=timed
-@test "on-change.sh runs its command about once a second under steady writes" {
+@test "watch --latest runs its command about once a second under steady writes" {
     local end
-    start watch on-change.sh topic cat /proc/uptime
+    start watch quorumfs watch --latest topic -- cat /proc/uptime
     wait_until 10 test -s "$S/watch.out"
     end=$((SECONDS + 7))
     while ((SECONDS < end)); do
@@ -270,9 +270,9 @@ start_as_user() {
     awk '{ print } NR > 1 && $1 - last > 2 { late = 1 } { last = $1 } END { exit late || NR < 5 }' "$S/watch.out"
 }
 
-@test "on-change.sh runs when its directory is removed, and when it is back" {
+@test "watch --latest runs when its directory is removed, and when it is back" {
     publish
-    start watch on-change.sh topic sh -c 'cat topic/a || echo gone'
+    start watch quorumfs watch --latest topic -- sh -c 'cat topic/a || echo gone'
     prints watch a
     rm -r topic
     wait_until 10 grep gone "$S/watch.out"
@@ -283,10 +283,10 @@ start_as_user() {
 
 @test "upstreams.sh repeats a failed reload, also after it was killed" {
     echo 10.0.0.7:80 >topic/a
-    start list upstreams.sh . topic "$S/list" false
+    start list quorumfs watch --latest "$T/topic" -- "$QFS_EXAMPLES/upstreams.sh" --once . topic "$S/list" false
     wait_until 10 grep 'again in 2 s' "$S/list.err"
     end list
-    start list upstreams.sh . topic "$S/list" touch "$S/reloaded"
+    start list quorumfs watch --latest "$T/topic" -- "$QFS_EXAMPLES/upstreams.sh" --once . topic "$S/list" touch "$S/reloaded"
     wait_until 10 test -e "$S/reloaded"
     wait_until 10 test ! -e "$S/list.pending"
 }

@@ -15,9 +15,9 @@ start() {
     STARTED=$!
 }
 
-@test "on-change runs a command once for each burst of changes" {
+runs_once_for_a_burst() { # runs_once_for_a_burst WATCHER...
     # Each run takes until it may end: what changes meanwhile is one burst.
-    start "$QFS_EXAMPLES/on-change.sh" "$T" sh -c "cat '$T/f' >> '$S/seen'; echo . >> '$S/runs'; until [ -e '$S/end' ]; do sleep 0.05; done"
+    start "$@" sh -c "cat '$T/f' >> '$S/seen'; echo . >> '$S/runs'; until [ -e '$S/end' ]; do sleep 0.05; done"
     wait_until 10 test -s "$S/runs"
     put f 'one\n'
     mkdir d
@@ -27,21 +27,35 @@ start() {
     (($(wc -l <"$S/runs") <= 4)) || fail "$(wc -l <"$S/runs") runs, for one burst" # a busy machine may make two or three of it
 }
 
-@test "on-change goes on when the command fails" {
-    start "$QFS_EXAMPLES/on-change.sh" "$T" sh -c "echo . >> '$S/runs'; false"
+@test "on-change runs a command once for each burst of changes" {
+    runs_once_for_a_burst "$QFS_EXAMPLES/on-change.sh" "$T"
+}
+
+@test "watch --latest runs a command once for each burst of changes" {
+    runs_once_for_a_burst "$QUORUMFS" watch --latest "$T" --
+}
+
+@test "on-change fails with its command, and for a missing directory" {
+    run within 10 "$QFS_EXAMPLES/on-change.sh" "$T" sh -c 'exit 7'
+    same status "$status" 7
+    fails_with 'No such file' within 10 "$QFS_EXAMPLES/on-change.sh" "$T/none" true
+}
+
+@test "watch --latest goes on when the command fails" {
+    start "$QUORUMFS" watch --latest "$T" -- sh -c "echo . >> '$S/runs'; false"
     wait_until 10 test -s "$S/runs"
     put f 'one\n'
     wait_until 10 eval "[ \$(wc -l <'$S/runs') -ge 2 ]"
-    grep -q 'sh failed with status 1' "$S/out"
+    grep -q '"sh" has failed with status 1' "$S/out"
 }
 
-@test "on-change watches again and looks once more after a restart of the member" {
+@test "watch --latest watches again and looks once more after a restart of the member" {
     put f 'one\n'
     cd /
-    start "$QFS_EXAMPLES/on-change.sh" "$T" sh -c "cat '$T/f' >> '$S/seen'"
+    start "$QUORUMFS" watch --latest "$T" -- sh -c "cat '$T/f' >> '$S/seen'"
     wait_until 10 grep -q one "$S/seen"
-    daemon_stop
-    wait_until 10 grep -q 'waiting to watch it again' "$S/out"
+    daemon_end
+    wait_until 10 grep -q 'waiting for the cluster' "$S/out"
     : >"$S/seen"
     daemon_start
     wait_until 10 grep -q one "$S/seen"
@@ -49,9 +63,9 @@ start() {
     wait_until 10 grep -q two "$S/seen"
 }
 
-@test "on-change watches again after kill -9, though its working directory holds the dead mount" {
+@test "watch --latest watches again after kill -9, though its working directory holds the dead mount" {
     put f 'one\n'
-    start "$QFS_EXAMPLES/on-change.sh" . sh -c "cat f >> '$S/seen'"
+    start "$QUORUMFS" watch --latest . -- sh -c "cat f >> '$S/seen'"
     wait_until 10 grep -q one "$S/seen"
     daemon_kill
     daemon_start
@@ -69,7 +83,7 @@ echo "\$*" >> "$S/calls"
 case "\$*" in *-t*) ! grep -rq broken "$T" ;; esac
 EOF
     chmod +x "$S/bin/nginx"
-    PATH=$S/bin:$PATH start "$QFS_EXAMPLES/nginx-reload.sh" "$T" /etc/nginx/nginx.conf
+    PATH=$S/bin:$PATH start "$QUORUMFS" watch --latest "$T" -- sh -c 'nginx -t && nginx -s reload'
     wait_until 10 grep -q 'reload$' "$S/calls"
     put "$T.new" 'broken'
     mv "$T.new" site.conf # a file that is made here is told of while it is still empty, and sound
@@ -82,7 +96,7 @@ EOF
 @test "the list of upstreams follows the instances that are announced" {
     mkdir -p services/web
     put services/web/a '10.0.0.7:80\n'
-    start "$QFS_EXAMPLES/upstreams.sh" "$T/services" web "$S/web.conf" touch "$S/reloaded"
+    start "$QUORUMFS" watch --latest "$T/services/web" -- "$QFS_EXAMPLES/upstreams.sh" --once "$T/services" web "$S/web.conf" touch "$S/reloaded"
     wait_until 10 grep -q 'server 10.0.0.7:80; # a' "$S/web.conf"
     wait_until 10 test -e "$S/reloaded"
     put services/web/b '[fd00::1]:80\n'

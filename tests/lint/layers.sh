@@ -45,7 +45,7 @@ hits=$(for room in store replica fs; do includes $room; done | awk -F: '$3 ~ /_(
 [ -z "$hits" ] || { echo "$hits"; bad=1; }
 
 # A command sees one endpoint. These files speak a released protocol that only one kind of endpoint has, and the list may only shrink.
-one_way='run/(lock|announce|announce_token)|follow/(mounted|remote)'
+one_way='run/(lock|announce_mount|announce_token)|follow/(mounted|remote)'
 hits=$(includes fs | grep -E ':fs/cmd/endpoint/.*/|^fs/cmd/.*/request\.pb-c\.h$' | grep -vE "^fs/cmd/(endpoint/|($one_way)\.c:)" || true)
 [ -z "$hits" ] || { echo "$hits" | sed 's|$|: only fs/cmd/endpoint knows how a member is reached|'; bad=1; }
 

@@ -39,10 +39,9 @@ def wait_for(system: Container, command: str) -> None:
 
 
 def publish(system: Container, text: str) -> None:
-    """Both nginx-reload.sh and the path unit have to notice the change."""
+    """Both the watch of a directory and that of a file have to notice the change."""
     system.run(f"echo 'server {{ listen 8080; return 200 {text}; }}' >/mnt/q/nginx/site.conf")
     expect(text)
-    wait_for(system, "! systemctl list-jobs | grep config-reload")
     system.run(f"echo {text} >/mnt/q/app/config")
     wait_for(system, f"grep -x {text} /run/app")
 
@@ -50,8 +49,6 @@ def publish(system: Container, text: str) -> None:
 def install(system: Container) -> None:
     system.install(os.environ["QUORUMFS"])
     shutil.copytree(EXAMPLES / "systemd", system.root / "lib/systemd/system", dirs_exist_ok=True)
-    for script in ("nginx-reload.sh", "on-change.sh"):
-        shutil.copy(EXAMPLES / script, system.root / "usr/local/bin")
     system.boot()
     members = "1=127.0.0.1:7401,2=127.0.0.1:7402,3=127.0.0.1:7403"
     system.run("mkdir -p /var/lib/quorumfs")
@@ -64,19 +61,21 @@ def install(system: Container) -> None:
 
 
 def configure(system: Container) -> None:
-    includes = re.findall(r"include TREE(\S+;)", (EXAMPLES / "nginx-reload.sh").read_text())
+    includes = "/nginx/*.conf;", "/nginx/required;"
     system.write("/etc/nginx/conf.d/tree.conf", "".join(f"include /mnt/q{i}\n" for i in includes))
     system.write("/usr/local/bin/my-server", "#!/bin/sh\nexec sleep infinity\n", 0o755)
     system.write(f"{UNITS}/my-server.service", unit_in("locks.md"))
+    watch = "Restart=always\nExecStart=quorumfs watch --latest"
     for name, lines in {
-        "reloader": "ExecStart=nginx-reload.sh /mnt/q/nginx\nRestart=always",
+        "reloader": f"{watch} /mnt/q/nginx -- sh -c 'nginx -t && nginx -s reload'",
+        "app-reloader": f"{watch} /mnt/q/app/config -- systemctl reload app",
         "app": "ExecStart=sleep infinity\nExecReload=cp /mnt/q/app/config /run/app",
     }.items():
         text = f"[Service]\n{lines}\n[Install]\nWantedBy=multi-user.target\n"
         system.write(f"{UNITS}/{name}.service", text)
-    for name in ("nginx", "reloader"):
+    for name in ("nginx", "reloader", "app-reloader"):
         system.write(f"{UNITS}/{name}.service.d/override.conf", unit_in("guide.md"))
-    system.run("systemctl enable --now my-server reloader app config-reload@app.path")
+    system.run("systemctl enable --now my-server reloader app app-reloader")
     publish(system, "first")
 
 

@@ -2,12 +2,11 @@
 
 tests/examples/manual_directory.bats compares the page's output, and has two machines."""
 
-import shutil
 import sys
 from pathlib import Path
 
 from boot_judge import OTHERS, expect, install, wait_for
-from container import EXAMPLES, Container
+from container import Container
 from unit import becomes
 
 sys.path.append(str(Path(__file__).parents[1] / "examples"))
@@ -35,7 +34,6 @@ def boot_before_the_others(system: Container) -> None:
 
 def judge(system: Container) -> None:
     install(system)
-    shutil.copytree(EXAMPLES, system.root / "usr/share/doc/quorumfs/examples")
     system.run("systemctl enable --now nginx")
     for section in "copy-it-in", "link-to-it", "reload-on-each-change-and-wait-at-boot":
         type_section(system, section)

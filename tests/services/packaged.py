@@ -50,6 +50,11 @@ class Machine(Container):
         install = "[Install]\nWantedBy=multi-user.target\n"
         self.write(f"{UNITS}/{name}.service", f"{unit}\n[Service]\n{service}\n{install}")
 
+    def add_path_unit(self) -> None:
+        """Adds config-reload@NAME.path, a user's unit that reloads a service."""
+        for unit in Path(__file__).parent.glob("config-reload@.*"):
+            self.write(f"{UNITS}/{unit.name}", unit.read_text())
+
     def daemon(self) -> int:
         return int(self.run("systemctl show -P MainPID quorumfs@q"))
 

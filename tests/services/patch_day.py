@@ -14,7 +14,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Callable
 
-from container import EXAMPLES
 from name_servers import ADDRESSES, NameServer
 from packaged import PATIENCE_S, UNITS, Machine, Release, machine_of, prepare
 from unit import becomes
@@ -135,7 +134,8 @@ def main() -> None:
     name_servers = [NameServer(address) for address in ADDRESSES]
     prepare(IMAGE, OLD, NEW)
     jobs = Path(__file__).with_name("patch_day_jobs.sh")
-    for script in (jobs, EXAMPLES / "nginx-reload.sh", EXAMPLES / "on-change.sh"):
+    examples = OLD.source / "examples"  # the services begin before the upgrade
+    for script in (jobs, examples / "nginx-reload.sh", examples / "on-change.sh"):
         shutil.copy(script, IMAGE / "usr/local/bin")
     for name in ("chosen", *(f"echos.{host}" for host in HOSTS)):
         (SHARED / name).touch()

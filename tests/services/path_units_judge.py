@@ -100,11 +100,12 @@ def hears_a_change(machine: Machine, member: str) -> bool:
     return becomes(lambda: machine.ask(last_reload_found(member)), 2, 0.1)
 
 
-def changes_that_the_shipped_unit_misses(machine: Machine) -> list[str]:
+def changes_that_a_reloading_unit_misses(machine: Machine) -> list[str]:
     """A path unit has no watches while its service runs, on any file system. So the new file is
     written only when the unit waits again, and a later change is repeated until it is heard."""
     machine.write("/srv/reload", f'echo "<$(cat {CONFIG})>" >>{RELOADS}\n')
     machine.add_service("app", "", "ExecStart=sleep infinity\nExecReload=sh /srv/reload")
+    machine.add_path_unit()
     machine.run(f"mkdir /mnt/q/app && echo first >{CONFIG}")
     machine.run("systemctl start app && systemctl start config-reload@app.path")
     machine.wait_for(f"{last_reload_found('first')} && {IS_WAITING}")
@@ -128,7 +129,7 @@ def main() -> None:
         print(f"a commit takes {measured_ms:.1f} ms")
         assert measured_ms >= int(sys.argv[3]), "the disk is not slow"
         missed = units_that_miss_a_new_file(machine, "/mnt/q")
-        missed += changes_that_the_shipped_unit_misses(machine)
+        missed += changes_that_a_reloading_unit_misses(machine)
     except AssertionError:
         print(machine.call("journalctl -n 60").stdout)
         raise

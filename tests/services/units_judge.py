@@ -93,6 +93,7 @@ def boot_and_shutdown_keep_their_order(machine: Machine) -> None:
 def a_path_unit_hears_the_next_daemon(machine: Machine) -> None:
     reload = "ExecReload=cp /mnt/q/site/config /run/site"
     machine.add_service("site", "", f"ExecStart=sleep infinity\n{reload}")
+    machine.add_path_unit()
     machine.run("mkdir /mnt/q/site && touch /mnt/q/site/config")
     machine.run("systemctl enable --now site config-reload@site.path")
     for signal in ("TERM", "HUP", "KILL"):

@@ -22,6 +22,8 @@ enum { CHILD_HELD_MAX = 2, CHILD_SURVIVES = -1 };
 int child_check(struct client *c);
 /* Replaces this process, or ends it with status 126 or 127. */
 _Noreturn void child_exec(char *const argv[]);
+/* What a shell makes of a status of waitpid(2). */
+int child_exit_status(int status);
 
 /* ---- lock and announce ----
  *
@@ -45,6 +47,9 @@ struct child {
     char survivors[ENDING_TEXT_SIZE];
     /* While this is set, child_wait does not let the wrapper end with the status of COMMAND. */
     bool withholds_status;
+    /* If it is set, it runs before SIGTERM is passed on, and may take some seconds. */
+    void (*before_term)(void *data);
+    void *data;
     /* For each signal: when the keeper got it, and until when COMMAND is taken to have it. */
     int64_t seen_ns[NSIG], delivered_ns[NSIG];
 };

@@ -22,6 +22,13 @@ int endpoint_open_cluster(struct client *c);
 /* Opens a data directory, or else takes `path` for a mount point. The member is not asked. */
 void endpoint_open_unchecked(struct client *c, const char *path);
 
+struct subscription;
+/* Subscribes to the changes behind the newest revision. If *path is NULL, endpoint_open comes
+ * first, and sets it. A failure needs no subscription_close, and sets c->outage if another try may
+ * work. */
+int endpoint_subscribe(struct client *c, const char *typed, const char **path,
+                       struct subscription *s);
+
 /* Whether a word is a mount point or a data directory. A word without a slash is none, since it is
  * more likely a name. */
 bool endpoint_is_named_by(struct client *c, const char *word);

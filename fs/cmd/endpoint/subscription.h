@@ -22,6 +22,7 @@ struct subscription {
     /* The caller may set these after the open. */
     int64_t until_ns;      /* no pause lasts beyond this boot time; 0: there is no limit */
     bool ends_with_output; /* the process gets SIGPIPE when nobody reads its output any more */
+    bool tells_undone; /* between states, paths that may have changed and changed back get events */
 
     struct route route;         /* at `at` */
     const char *local;          /* the absolute path whose links are followed; NULL: none are */
@@ -44,6 +45,8 @@ struct subscription {
  * begins; NULL: the newest. */
 int subscription_open(struct client *c, const char *path, const char *typed, const char *since,
                       struct subscription *s);
+/* After a failure. True: it was an outage, which is to be waited for. The failure is forgotten. */
+bool subscription_pause_in_outage(struct client *c, bool is_first_try);
 /* This one pays no regard to links, and needs the log. `head` is the newest revision. */
 int subscription_open_log(struct client *c, const char *path, int64_t at, int64_t head,
                           struct subscription *s);
@@ -53,6 +56,8 @@ void subscription_fill_gaps(struct subscription *s);
 /* Fills the empty `out` with the events of whole revisions, or returns without any after a short
  * time. It tells the user of an outage, and goes on unless --require-majority is given. */
 int subscription_next(struct subscription *s, struct events *out);
+/* Shortens a pause, so that it ends at s->until_ns. */
+int subscription_limit_ms(const struct subscription *s, int64_t ms);
 /* Where the path leads at the events that were delivered last. */
 const char *subscription_path(struct subscription *s);
 /* Opens that path, without what is below it, at a revision at which it is known to lead there. */

@@ -1,173 +1,118 @@
-/* `quorumfs announce`. The file is attached to a lease, which lives while its file `alive` is open.
- * The command inherits that descriptor, so the file stays if only its keeper is killed. */
+#include "fs/cmd/run/announce.h"
+
 #include <errno.h>
-#include <fcntl.h>
-#include <inttypes.h>
 #include <poll.h>
 #include <pthread.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <sys/stat.h>
-#include <sys/xattr.h>
+#include <sys/socket.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "fs/cmd/base/child.h"
-#include "fs/cmd/base/cleanup.h"
-#include "fs/cmd/endpoint/endpoint.h"
-#include "fs/cmd/endpoint/mount/control.h"
-#include "fs/cmd/endpoint/mount/mount.h"
 #include "fs/cmd/endpoint/open.h"
 #include "store/base/units.h"
 
-enum { LOOK_MS = 1000 }; /* between two looks at the file */
+enum { WITHDRAWAL_S = 3 }; /* for which SIGTERM is held back at most */
 
-struct announcement {
-    struct client *c;
-    const char *path; /* in the tree */
-    int64_t ttl_ns;
-    char *lease; /* its directory; the last six characters differ from one lease to the next */
-    int alive;   /* -1: there is no lease */
-    int done;    /* an eventfd that ends the watcher */
+struct announcer {
+    struct announcement *a;
+    int checks; /* a socket; -1: there are none */
+    bool is_healthy;
+    pthread_t thread; /* since no call returns while the member is stopped */
+    bool has_thread, is_stopping;
 };
 
-/* The functions below return 0, an errno or MOUNT_NO_LEASE. */
-
-static int make_directories(struct announcement *a)
+static bool is_readable(int fd)
 {
-    for (const char *slash = strchr(a->path, '/'); slash; slash = strchr(slash + 1, '/')) {
-        const char *dir = client_format(a->c, "%s/%.*s", endpoint_rules(a->c)->root,
-                                        (int)(slash - a->path), a->path);
+    return poll(&(struct pollfd){fd, POLLIN, 0}, 1, 0) > 0;
+}
 
-        if (mkdir(dir, 0777) && errno != EEXIST)
-            return errno;
+static void hear_checks(struct announcer *n)
+{
+    while (is_readable(n->checks)) {
+        if (recv(n->checks, &n->is_healthy, sizeof n->is_healthy, 0) > 0)
+            continue;
+        client_warn("\"%s\" is no longer announced: its checks were killed", n->a->path);
+        n->is_healthy = false;
+        n->checks = -1;
     }
-    return 0;
 }
 
-static int put(struct announcement *a)
+static void put(struct announcement *a)
 {
-    const char *line = client_format(a->c, "%s\n", a->c->words[1]);
-    const int fd = open(client_format(a->c, "%s/keys/%s", a->lease, a->path),
-                        O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
-    int error = fd < 0 ? errno : 0;
+    const bool fails = a->put(a) != 0;
 
-    for (ssize_t n = 0; !error && *line; line += n > 0 ? n : 0)
-        error = (n = write(fd, line, strlen(line))) < 0 ? errno : 0;
-    if (!error && fsync(fd))
-        error = errno;
-    if (fd >= 0)
-        close(fd);
-    return error;
+    if (fails && !a->is_lost && !is_readable(a->stop))
+        client_warn("\"%s\" is not announced for now: %s", a->path, buf_cstr(a->c->why));
+    else if (!fails && a->is_lost)
+        client_warn("\"%s\" is announced again", a->path);
+    a->is_listed = true;
+    a->is_lost = fails;
+    buf_clear(a->c->why);
 }
 
-static void withdraw(struct announcement *a)
+static void withdraw(struct announcement *a, bool warns)
 {
-    cleanup_remove(CLEANUP_CONTROL);
-    if (a->alive >= 0)
-        close(a->alive);
-    a->alive = -1;
+    a->is_listed = a->is_listed && a->withdraw(a);
+    if (a->is_listed && warns)
+        client_warn("\"%s\" cannot be removed, and stays until its TTL runs out: %s", a->path,
+                    buf_cstr(a->c->why));
+    buf_clear(a->c->why);
 }
 
-static int announce(struct announcement *a)
+static void *tend_file(void *data)
 {
-    struct client *c = a->c;
-    const size_t mark = client_mark(c);
-    int error = make_directories(a);
+    struct announcer *n = data;
+    struct announcement *a = n->a;
+    eventfd_t count;
 
-    memset(a->lease + strlen(a->lease) - 6, 'X', 6);
-    if (!error)
-        error = mount_make_lease(c, a->lease);
-    if (!error) {
-        cleanup_note(CLEANUP_CONTROL, a->lease);
-        error = mount_write(c, a->lease, "ttl", client_format(c, "%" PRId64 "ms", a->ttl_ns / MS));
-    }
-    if (!error) {
-        a->alive = open(client_format(c, "%s/alive", a->lease), O_WRONLY | O_CLOEXEC);
-        error = a->alive < 0 ? errno : put(a);
-    }
-    if (error)
-        withdraw(a);
-    client_release(c, mark);
-    return error;
-}
-
-static bool has_lease(const struct announcement *a)
-{
-    return a->alive >= 0 && poll(&(struct pollfd){a->alive, 0, 0}, 1, 0) == 0;
-}
-
-/* 0: the file has a lease, which may be that of another announcer. ENODATA: it has none. */
-static int look_at_file(const struct announcement *a)
-{
-    const char *file = client_format(a->c, "%s/%s", endpoint_rules(a->c)->root, a->path);
-
-    return getxattr(file, "user.quorum.lease", NULL, 0) < 0 ? errno : 0;
-}
-
-/* A restart of the member ends `alive`, but not the lease. A second restart may fail the open that
- * follows the first one. */
-static bool holds_lease(struct announcement *a)
-{
-    enum { OPENS_MAX = 3 };
-    bool may_exist = a->alive >= 0;
-
-    for (int opens = 0; !has_lease(a); opens++) {
-        if (!may_exist || opens == OPENS_MAX)
-            return false;
-        if (a->alive >= 0)
-            close(a->alive);
-        a->alive = open(client_format(a->c, "%s/alive", a->lease), O_WRONLY | O_CLOEXEC);
-        may_exist = a->alive >= 0 || endpoint_has_restarted(errno);
-    }
-    return true;
-}
-
-/* The lease ends if the member is cut off or mounted anew. The file may be removed or replaced.
- * EEXIST: there was nothing to do. */
-static int repair(struct announcement *a)
-{
-    int error;
-
-    if (!holds_lease(a)) {
-        withdraw(a);
-        return access(mount_control(a->c), F_OK) ? ENOTCONN : announce(a);
-    }
-    error = look_at_file(a);
-    if (error != ENOENT && error != ENODATA)
-        return error ? error : EEXIST;
-    error = make_directories(a);
-    return error ? error : put(a);
-}
-
-/* A thread, because no call returns while the member is stopped. */
-static void *watch_file(void *data)
-{
-    struct announcement *a = data;
-    bool warned = false;
-
-    while (poll(&(struct pollfd){a->done, POLLIN, 0}, 1, LOOK_MS) <= 0) {
+    for (;;) {
+        struct pollfd fds[] = {{a->stop, POLLIN, 0}, {n->checks, POLLIN, 0}};
         const size_t mark = client_mark(a->c);
-        const int error = repair(a);
-        const bool fails = error && error != EEXIST;
 
-        if (fails && !warned)
-            client_warn("\"%s\" is not announced for now: %s", a->path, mount_strerror(error));
-        else if (!error || (!fails && warned))
-            client_warn("\"%s\" is announced again", a->path);
-        warned = fails;
+        (void)poll(fds, 2, n->is_healthy || a->is_listed ? (int)(a->pause_ns / MS) : -1);
+        if (fds[0].revents)
+            break;
+        hear_checks(n);
+        if (n->is_healthy)
+            put(a);
+        else
+            withdraw(a, fds[1].revents);
         client_release(a->c, mark);
     }
+    (void)eventfd_read(a->stop, &count);
+    withdraw(a, true);
     return NULL;
+}
+
+static void withdraw_before_term(void *data)
+{
+    struct announcer *n = data;
+    struct timespec until;
+
+    if (n->is_stopping || !n->has_thread)
+        return;
+    n->is_stopping = true;
+    (void)eventfd_write(n->a->stop, 1);
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec += WITHDRAWAL_S;
+    n->has_thread = pthread_timedjoin_np(n->thread, NULL, &until) != 0;
+    if (n->has_thread)
+        client_warn("\"%s\" is not removed yet, but its command gets SIGTERM now", n->a->path);
 }
 
 static int keep(struct child *child, void *data)
 {
-    struct announcement *a = data;
-    pthread_t watcher = 0;
+    struct announcer *n = data;
+    struct announcement *a = n->a;
     int error;
 
-    a->done = eventfd(0, EFD_CLOEXEC);
-    error = a->done < 0 ? errno : pthread_create(&watcher, NULL, watch_file, a);
+    a->stop = eventfd(0, EFD_CLOEXEC);
+    error = a->stop < 0 ? errno : pthread_create(&n->thread, NULL, tend_file, n);
+    n->has_thread = !error;
+    child->before_term = withdraw_before_term;
+    child->data = n;
     if (error) {
         client_warn("\"%s\" cannot be kept announced, so its command has to end: %s", a->path,
                     strerror(error));
@@ -175,39 +120,37 @@ static int keep(struct child *child, void *data)
     }
     while (!error && !child_wait(child, 60 * SECOND))
         ;
-    if (!error) {
-        (void)eventfd_write(a->done, 1);
-        pthread_join(watcher, NULL);
-    }
-    if (has_lease(a) && look_at_file(a) == ENODATA) /* it was replaced since the last look */
-        (void)put(a);
-    withdraw(a);
+    if (!error && !n->is_stopping)
+        (void)eventfd_write(a->stop, 1);
+    if (n->has_thread)
+        pthread_join(n->thread, NULL);
+    else /* an outage may have ended since SIGTERM */
+        withdraw(a, error);
+    if (a->close)
+        a->close(a);
     return error ? OPTS_EXIT_FAILED : 0;
-}
-
-static int announce_on_mount(struct client *c)
-{
-    struct announcement a = {.c = c, .ttl_ns = 10 * SECOND, .alive = -1};
-    int error, status = client_time(c, CLIENT_TTL, &a.ttl_ns);
-
-    if (!status && a.ttl_ns < SECOND)
-        status = client_usage(c, "bad value \"%s\" for --ttl: allowed is 1s or more",
-                              c->option[CLIENT_TTL]);
-    if (!status)
-        status = mount_open_path(c, c->words[0], true, &a.path);
-    if (!status)
-        status = child_check(c); /* or a mistyped COMMAND would cost the file that is there */
-    if (status)
-        return status;
-    a.lease = client_format(c, "%s/leases/service-XXXXXX", mount_control(c));
-    error = announce(&a);
-    if (error)
-        return client_fail(c, "\"%s\" cannot be announced: %s", c->words[0], mount_strerror(error));
-    return child_run(c, (int[]){a.alive, -1}, CHILD_SURVIVES, keep, &a);
 }
 
 int client_announce(struct client *c)
 {
-    return endpoint_takes_token(c, c->words[0]) ? client_announce_by_token(c)
-                                                : announce_on_mount(c);
+    struct announcer n = {.checks = -1, .is_healthy = !c->option[CLIENT_CHECK]};
+    int status;
+
+    if (n.is_healthy && (c->option[CLIENT_INTERVAL] || c->option[CLIENT_TIMEOUT]))
+        return client_usage(c, "--interval and --timeout need --check");
+    status = endpoint_takes_token(c, c->words[0]) ? announce_open_token(c, &n.a)
+                                                  : announce_open_mount(c, &n.a);
+    if (status)
+        return status;
+    status = child_check(c); /* or a mistyped COMMAND would cost the file that is there */
+    if (!status)
+        status = n.a->begin(n.a, n.is_healthy);
+    n.a->is_listed = n.is_healthy;
+    if (!status && !n.is_healthy)
+        status = announce_start_checks(c, n.a->path, &n.checks);
+    if (!status)
+        status = child_run(c, (int[]){n.a->held, -1}, CHILD_SURVIVES, keep, &n);
+    if (n.a->close)
+        n.a->close(n.a);
+    return status;
 }

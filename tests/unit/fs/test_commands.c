@@ -113,7 +113,7 @@ static void test_a_wrong_guess_gets_the_right_command(void **state)
         {"rm a --force", "see quorumfs help rm"},
         {"STATUS", "did you mean \"status\"?"},
         {"destroy", "to end a cluster"},
-        {"template", "there are no templates"},
+        {"template", "watch --latest"},
         {"persist f", "without --ttl"},
         {"whoami", "your Unix user"},
         {"debug", "For a bug report"},
