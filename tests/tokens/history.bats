@@ -128,6 +128,53 @@ busy_neighbour() {
     ends_with 1 'has been compacted' by token diff "$T/conf"
 }
 
+# churn: names come and go in busy/, until it has forgotten some.
+churn() {
+    local at
+    mkdir "$D/busy/0" && at=$(<"$Q/revision") && rmdir "$D/busy/0"
+    traffic names busy
+    wait_until 60 eval '! ls "$Q/at/$at/$T/busy" &>/dev/null'
+}
+
+# is_cut PATH: its last save is neither undone, shown nor advised in part.
+is_cut() {
+    local way
+    for way in mount token; do
+        ends_with 1 'not known where the last change begins' by $way rollback "$T/$1"
+        ends_with 1 'has been compacted' by $way diff "$T/$1"
+        same advice "$(by $way log "$T/$1" --saves --json -n 1 | json '"undo_revision" in j')" False
+    done
+}
+
+@test "a save whose beginning has gone with the names beside it is not undone in part" {
+    mkdir src && echo 1 | tee src/{a,b} "$D"/busy/{plain,sed}
+    install src/a "$D/busy/installed"
+    cp -a src "$D/busy/copied"
+    echo 2 >"$D/busy/plain"
+    sed -i s/1/2/ "$D/busy/sed"
+    churn
+    is_cut busy/installed
+    is_cut busy/copied
+    by mount rollback "$T/busy/plain"
+    by token rollback "$T/busy/sed"
+    same contents "$(cat "$D"/busy/{installed,copied/a,plain,sed} | xargs)" '1 1 1 1'
+}
+
+@test "a save is undone after a compaction before it, and not after one inside it" {
+    local rev last
+    echo old >"$D/conf/site" && echo new >new
+    first=$(<"$Q/revision")
+    install new "$D/conf/site"
+    last=$(<"$Q/revision")
+    quorumfs compact "$M1" "$first"
+    by mount diff "$T/conf/site" | grep -x -- -old
+    for ((rev = first + 1; rev < last; rev++)); do
+        quorumfs compact "$M1" "$rev"
+        is_cut conf/site
+        is_cut conf
+    done
+}
+
 @test "the floor tells nothing of what a user or a token may not read" {
     local floor
     chmod 700 "$D/busy"

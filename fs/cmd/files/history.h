@@ -33,6 +33,7 @@ struct extent { /* of a save, as indexes of events */
     size_t n_foreign; /* revisions in between that are none of its steps. Their indexes are in the
                          history, in rising order, until another save is looked for */
     bool is_mixed;    /* one of those is a change */
+    bool is_cut;      /* its first steps may be forgotten */
     const char *file; /* that it has given a content; NULL: none */
     const char *temporary;      /* that it has renamed to `file`; NULL: none */
     bool brings_temporary_back; /* that file was written just before the save */
@@ -43,6 +44,8 @@ int history_read(struct history *h, size_t index, int64_t floor);
 /* The same, but only for the time in which the step before `step` can lie. */
 int history_read_step_before(struct history *h, size_t index, const struct event *step);
 bool history_is_long_before(const struct event *e, const struct event *step);
+/* Whether the step before `step` may be forgotten. The log has been read for that step. */
+bool history_may_lack_step(struct history *h, const struct event *step);
 void history_fini(struct history *h);
 
 /* Finds the save whose last revision begins at that index. */

@@ -7,6 +7,7 @@
 
 struct last_change {
     int64_t before;      /* the revision before it; 0: the history has none */
+    bool is_cut;         /* its beginning may be forgotten: last_change_find fails then */
     const char *choices; /* NULL, unless that is in doubt: then the revisions that may be meant */
     const char *emptied; /* NULL, or a file that is empty at `before` because of the same process */
     int64_t before_emptied;

@@ -32,15 +32,18 @@ static bool is_by(const struct event *e, const char *command)
     return e->has_writer && e->pid > 0 && !strcmp(e->command, command);
 }
 
+static bool is_by_any(const struct event *e, const char *const *commands)
+{
+    while (*commands && !is_by(e, *commands))
+        commands++;
+    return *commands;
+}
+
 /* They create files with O_EXCL, so each file is empty for one revision. */
 static bool does_one_job(const struct event *e)
 {
-    static const char *const commands[] = {"cp", "git", "install", "mv", "rsync", "sed", "tar"};
-
-    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
-        if (is_by(e, commands[i]))
-            return true;
-    return false;
+    return is_by_any(e,
+                     (const char *[]){"cp", "git", "install", "mv", "rsync", "sed", "tar", NULL});
 }
 
 /* One process of rsync removes names and looks after directories. Its child writes the files. Both
@@ -146,6 +149,27 @@ enum save_step save_judge(struct save *s, const struct event *e)
     if (knows_writers && does_one_job(last)) /* a shell may have become that program by exec */
         return is_by(e, last->command) ? SAVE_STEP : SAVE_BEFORE;
     return s->has_content ? judge_beginning(s, e) : judge_ending(s, e);
+}
+
+bool save_is_of_many(const struct event *first, const struct event *last)
+{
+    return does_one_job(last) && strcmp(first->path, last->path) != 0 &&
+           (!last->old_path || strcmp(first->path, last->old_path) != 0);
+}
+
+bool save_begins_with(const struct event *first, const struct event *last, const char *file)
+{
+    const struct save s = {.last = *last};
+    const bool is_file = file && !strcmp(first->path, file);
+
+    if (first->old_path)
+        return is_by(first, "mv") || (file && !strcmp(first->old_path, file));
+    if (is(first, "attrib"))
+        return is_by_any(first,
+                         (const char *[]){"chgrp", "chmod", "chown", "setfattr", "touch", NULL});
+    if (is(first, "delete"))
+        return !strcmp(first->path, last->path) && !ends_by_removing_backup(&s);
+    return !is_file || !ends_by_removing_backup(&s);
 }
 
 bool save_has_same_writer(const struct event *a, const struct event *b)

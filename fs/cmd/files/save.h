@@ -29,6 +29,10 @@ enum save_step {
 /* False: this revision is complete in itself, as a transaction is. */
 bool save_begin(struct save *s, const struct event *last);
 enum save_step save_judge(struct save *s, const struct event *earlier);
+/* For a save of which earlier steps may be forgotten: whether it is a run over several files, and
+ * whether the save of `file`, which may be NULL, can begin with such a step. */
+bool save_is_of_many(const struct event *first, const struct event *last);
+bool save_begins_with(const struct event *first, const struct event *last, const char *file);
 /* Whether both are known to be plain calls of one process. */
 bool save_has_same_writer(const struct event *a, const struct event *b);
 
