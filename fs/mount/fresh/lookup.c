@@ -10,7 +10,6 @@
 #include "fs/mount/fresh/grant.h"
 #include "fs/mount/fresh/moves.h"
 #include "fs/mount/fresh/walk.h"
-#include "fs/mount/host/kernel.h"
 #include "fs/mount/host/proc.h"
 #include "fs/mount/tree/tree.h"
 #include "store/base/failpoint.h"
@@ -39,7 +38,7 @@ static bool is_double(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
     if (call != PROC_CALL_RENAME && call != PROC_CALL_AWAKE && call != PROC_CALL_UNKNOWN)
         return false;
     /* The other name may be of the call before. The GETATTR that this causes makes the walk forget it. */
-    kernel_drop_attributes(fs_of(req), parent);
+    walk_send_back(fs_of(req), parent);
     return true;
 }
 
@@ -59,7 +58,7 @@ static bool is_unseen_double(struct fs *fs, fuse_ino_t parent, const char *name,
         return false;
     }
     dir->doubled = node;
-    kernel_drop_attributes(fs, parent);
+    walk_send_back(fs, parent);
     return true;
 }
 

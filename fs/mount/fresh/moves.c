@@ -27,7 +27,6 @@
 #include <stdlib.h>
 
 #include "fs/mount/fresh/walk.h"
-#include "fs/mount/host/kernel.h"
 #include "fs/mount/host/proc.h"
 #include "fs/mount/inotify/replay.h"
 #include "fs/mount/wait/pending.h"
@@ -74,7 +73,7 @@ bool moves_pass(fuse_req_t req, fuse_ino_t parent, fuse_ino_t dir)
     if (!m || !replay_is_moving(fs, dir))
         return true;
     call = proc_call_of(fuse_req_ctx(req)->pid, &shape);
-    kernel_drop_attributes(fs, parent);
+    walk_send_back(fs, parent);
     times = m->dir == dir ? times_told(m, parent, shape) : 0;
     note_told(m, parent, dir, shape, times + 1);
     if (times >= TIMES_MAX || walk_repeats(req) || call == PROC_CALL_MAKE || call == PROC_CALL_AWAKE ||

@@ -25,6 +25,9 @@ void walk_close(struct fs *fs); /* frees all */
 
 void walk_step(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t node); /* LOOKUP finds */
 void walk_miss(fuse_req_t req, fuse_ino_t parent);                                    /* or does not */
+/* It is to be told ESTALE in `dir`, and its next walk has to ask for the attributes of that. So for a moment the
+ * kernel keeps none of any directory, whoever asks. */
+void walk_send_back(struct fs *fs, fuse_ino_t dir);
 void walk_pause(fuse_req_t req); /* a request of another kind comes */
 
 /* ---- What follows from it ---- */

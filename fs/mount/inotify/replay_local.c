@@ -4,6 +4,7 @@
 #include "fs/mount/file/inode.h"
 #include "fs/mount/file/kept.h"
 #include "fs/mount/inotify/replay_parts.h"
+#include "store/base/clock.h"
 #include "store/base/failpoint.h"
 
 enum { LINE_LOOK_MAX = 256 }; /* so many changes of a directory are looked at for one question */
@@ -98,7 +99,7 @@ double replay_directory_s(struct fs *fs, fuse_ino_t node)
     if (store_ino_kind(node) == STORE_DIR && FAILPOINT("fs.directory.long"))
         return 60;
     return store_ino_kind(node) == STORE_DIR && !replay_moves_wait(fs) &&
-                   !kept_is_fenced(fs, node, NULL)
+                   clock_boottime_ns() >= fs->walks_again_ns && !kept_is_fenced(fs, node, NULL)
                ? DIRECTORY_S
                : 0;
 }
