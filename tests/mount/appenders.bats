@@ -52,9 +52,47 @@ lines_are() { same lines "$(sort "$F" | paste -sd,)" "$1"; }
     A open 3 "$F" +
     A end 3
     printf xyz >>"$F"
+    A pread 3 10 3
     A pwrite 3 10 X
     A close 3
     holds "$F" 'old\nabcd\0\0Xyz'
+    A open 3 "$F" w
+    A end 3
+    A open 4 "$F" wa
+    A write 4 12
+    A close 4
+    A write 3 Y
+    A close 3
+    holds "$F" 'old\nabcd\0\0XyzY2'
+}
+
+@test "another program's append between the lseek and the write stays too" {
+    needs_quorumfs
+    A open 3 "$F" w
+    A end 3
+    echo b1 >>"$F"
+    A write 3 $'a1\n'
+    echo b2 >>"$F"
+    A fsync 3
+    A append 3 $'a2\n'
+    echo b3 >>"$F"
+    restart HUP
+    A write 3 $'a3\n'
+    A close 3
+    lines_are a1,a2,a3,b1,b2,b3,old
+}
+
+@test "after a truncation, the offset of a descriptor with O_APPEND counts from 0" {
+    within 60 python3 -c '
+import os, sys
+for empty in lambda f: f.truncate(0), lambda f: open(f.name, "w").close():
+    with open(sys.argv[1], "a+") as f:
+        empty(f)
+        f.write("123\n"); f.flush()
+        assert f.tell() == 4, f.tell()
+fd = os.open(sys.argv[1], os.O_WRONLY | os.O_APPEND | os.O_TRUNC)
+os.write(fd, b"1")
+assert os.lseek(fd, 0, os.SEEK_CUR) == 1' "$F"
 }
 
 @test "a command whose output is appended keeps its lines after SIGTERM" {

@@ -169,6 +169,8 @@ static int code_record(struct codec *c, struct writer_record *r)
         code_name(c, r->key.name);
         code_user(c, &r->key.opener);
     }
+    if (c->out || c->n_left)
+        CODE(c, r->told_end);
     return c->err;
 }
 
@@ -179,7 +181,7 @@ int writer_record_encode(struct writer_record *r, struct buf *out)
 
 int writer_record_decode(const struct buf *bytes, struct writer_record *out)
 {
-    *out = (struct writer_record){0};
+    *out = (struct writer_record){.told_end = -1};
     return code_record(&(struct codec){.in = bytes->data, .n_left = bytes->len}, out);
 }
 

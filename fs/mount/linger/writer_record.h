@@ -1,7 +1,8 @@
 /* The record of a writer (writers.h), which other releases read.
  *
  * It is a sequence of 64-bit numbers and of byte strings, each string behind its length. A change
- * of that sequence, or of the values of an enum in it, needs a new WRITER_RECORD_VERSION. */
+ * of that sequence, or of the values of an enum in it, needs a new WRITER_RECORD_VERSION. But
+ * numbers may be added at the end, where older releases do not look. */
 #ifndef QFS_FS_WRITER_RECORD_H
 #define QFS_FS_WRITER_RECORD_H
 
@@ -16,7 +17,7 @@ struct writer_record {
     uint64_t ino, lease;
 
     /* As in struct handle. */
-    int64_t opened_ns;
+    int64_t opened_ns, told_end;
     bool own_trunc, apart, makes, flushed, left;
     struct draft draft; /* only what concerns the next commit */
 
