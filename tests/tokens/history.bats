@@ -160,6 +160,21 @@ is_cut() {
     same contents "$(cat "$D"/busy/{installed,copied/a,plain,sed} | xargs)" '1 1 1 1'
 }
 
+@test "a quiet entry keeps its creation beside names that come and go" {
+    local way
+    mkdir src && echo 1 >src/a
+    edit 1
+    by mount put "$T/busy/once" v -m why
+    by mount publish src "$T/busy/published" -m first
+    churn
+    for way in mount token; do
+        same put "$(by $way log "$T/busy/once" --json --since "${revs[1]}" | json 'j["message"]')" why
+        same publish "$(by $way log "$T/busy/published" --json | json 'j["message"]')" first
+        by $way diff "$T/busy/published" | grep -x +1
+        by $way diff "$T/busy/once" | grep -x +v
+    done
+}
+
 @test "a save is undone after a compaction before it, and not after one inside it" {
     local rev last
     echo old >"$D/conf/site" && echo new >new

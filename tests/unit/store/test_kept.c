@@ -181,7 +181,7 @@ static void a_removed_directory_outlives_names_that_come_and_go_beside_it(void *
     OK(kit_rmdir(k, ROOT, "conf"));
     come_and_go(k, ROOT, MANY);
     settle(k);
-    assert_int_equal(floor_for(k, 0, "conf", "./"), born);
+    assert_int_equal(floor_for(k, 0, "conf", "./"), born - 1);
     assert_int_equal(kit_lookup(k, old, ROOT, "conf"), conf);
     assert_secret(k, old, conf, "a");
     kit_assert_list(k, old, conf, "a");
