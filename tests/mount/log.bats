@@ -65,8 +65,8 @@ revision $((r + 1)) TIME  root on $HOSTNAME (member 1), mkdir
     put      $t/f"
     same JSON "$(quorumfs log --json f | json 'j["writer"]["login"], j["message"].split()[1]')" "$(id -nu 1) key"
     ! as_user log f | grep -e key -e root || false
-    ends_with 2 'has 256 bytes' quorumfs publish "$S/src/f" g -m "$(printf %256s x)"
-    absent g
+    quorumfs publish "$S/src/f" g -m "$(printf %0256d 1)"
+    same 'a long message' "$(quorumfs log --json g | json 'j["message"]')" "$(printf %0255d 0)"
 }
 
 @test "names outlive a restore on another host and a renamed user; status says how far history reaches" {
@@ -213,7 +213,7 @@ Binary files a/$t/binary and b/$t/binary differ
     local i
     mkdir "$S/src" && (cd "$S/src" && seq 1500 | xargs touch)
     for i in 1 2 3 4; do quorumfs publish "$S/src" "d$i" >/dev/null; done
-    same "last line" "$(tail -1 "$MNT/.quorum/log/$r..$(rev)/$t/d4/.events")" $'end\t'$((r + 3))
+    same "last line" "$(tail -1 "$MNT/.quorum/log/$r..$(rev)/$t/.events")" $'end\t'$((r + 3))
     same puts "$(quorumfs log . | grep -c '^    put')" 6000
     same revisions "$(revisions d1)" $((r + 1))
     fails_with 'out of range' cat "$MNT/.quorum/log/1..99999999/.events"
