@@ -32,5 +32,9 @@ void size_taken(struct inode *in, uint64_t doubts);
 void size_changed(struct fs *fs, struct inode *in);
 /* A write through this node has ended at `end`. The kernel takes the file for at least so long. */
 void size_written(struct inode *in, int64_t end);
+/* Whether the kernel keeps the committed size after an uncommitted truncation to 0. At 0 it would
+ * end a reader's splice(2) by itself. But a lock's holder needs the new size. So do a writer's
+ * mapping, and an open file with O_APPEND, whose offset the kernel counts from there. */
+bool size_hides_truncation(const struct inode *in);
 
 #endif
