@@ -128,12 +128,14 @@ busy_neighbour() {
     ends_with 1 'has been compacted' by token diff "$T/conf"
 }
 
+has_lost_names() { ! ls "$Q/at/$2/$T/$1" &>/dev/null; }
+
 # churn: names come and go in busy/, until it has forgotten some.
 churn() {
     local at
     mkdir "$D/busy/0" && at=$(<"$Q/revision") && rmdir "$D/busy/0"
     traffic names busy
-    wait_until 60 eval '! ls "$Q/at/$at/$T/busy" &>/dev/null'
+    wait_until 60 has_lost_names busy "$at"
 }
 
 # is_cut PATH: its last save is neither undone, shown nor advised in part.
@@ -173,6 +175,30 @@ is_cut() {
         by $way diff "$T/busy/published" | grep -x +1
         by $way diff "$T/busy/once" | grep -x +v
     done
+}
+
+@test "the message names a busy file that was moved away" {
+    echo first >"$D/conf/deploy.log" && first=$(<"$Q/revision")
+    mv "$D/conf/deploy.log" "$D/busy"
+    traffic appends busy
+    wait_until 60 has_lost "$T/conf/deploy.log" "$first"
+    ends_with 1 "because \"$T/busy/deploy.log\" changes" by mount log "$T/conf" --since "$first"
+}
+
+@test "log and diff say that a deleted path may be forgotten" {
+    echo first >"$D/busy/gone" && first=$(<"$Q/revision") && rm "$D/busy/gone"
+    churn
+    wait_until 60 has_lost "$T/busy/gone" "$first"
+    ends_with 1 'has been compacted, because' by mount log "$T/busy/gone"
+    ends_with 1 'has been compacted, because' by token diff "$T/busy/gone"
+}
+
+@test "rollback does not take the floor for the beginning of a process's changes" {
+    echo 1 >"$D/conf/site" && first=$(<"$Q/revision")
+    echo 2 >"$D/conf/site" && echo 3 >"$D/conf/site"
+    quorumfs compact "$M1" "$first"
+    run by mount rollback "$T/conf"
+    [[ $status = 0 && $output == *'may have been compacted'* && $output != *'undo all'* ]]
 }
 
 @test "a save is undone after a compaction before it, and not after one inside it" {

@@ -51,18 +51,22 @@ static int take_words(struct client *c, struct diff_words *out)
     return 0;
 }
 
-/* A word that names nothing in the tree may be a mistyped revision. */
+/* A word that names nothing in the tree may be a mistyped revision, or a path that is forgotten. */
 static int explain_no_change(struct client *c, const char *typed, const char *path)
 {
-    const char *lost = revision_knows_path(c, path, 0) ? NULL : events_say_oldest(c, path);
+    const bool exists = !revision_knows_path(c, path, 0);
+    const char *lost = events_say_oldest(c, path);
+    int64_t oldest = 0, forgotten = 0;
+    const bool by_traffic = lost && !events_oldest(c, path, &oldest) &&
+                            !events_forgotten(c, &forgotten) && oldest > forgotten;
 
     buf_clear(c->why);
-    if (lost)
+    if (lost && (exists || by_traffic))
         return client_fail(c, "no change is left to show: %s", lost);
     return client_usage(c,
                         "bad revision \"%s\", and the history has no change of such a path "
-                        "either; see quorumfs help diff",
-                        typed);
+                        "either; %s",
+                        typed, lost ? lost : "see quorumfs help diff");
 }
 
 static int find_range(struct client *c, const struct diff_words *w, const char *path,

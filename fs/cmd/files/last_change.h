@@ -14,7 +14,7 @@ struct last_change {
     const char
         *temporary; /* NULL, or a file that was written just before its rename, and comes back */
     const char *writer; /* NULL, or the command whose process has also made changes just before */
-    int64_t before_writer; /* the revision before those */
+    int64_t before_writer; /* the revision before those; 0: the first may be forgotten */
 };
 
 struct earlier_changes { /* in the minute before the last one */

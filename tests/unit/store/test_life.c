@@ -332,7 +332,7 @@ static void check_finds_damage_and_names_it(void **state)
     assert_found("INSERT INTO lock SELECT 1, 3, 9, x'', id, 1, 1, 1, 0, 5, 1, member, 0, 0, x'', 0, NULL FROM session; "
                  "INSERT INTO lock SELECT 2, 3, 9, x'', id, 2, 1, 0, 5, 6, 1, member, 0, 0, x'', 0, NULL FROM session", "held together");
     assert_found("DROP INDEX node_name; CREATE INDEX node_name ON node(parent, name); INSERT INTO node SELECT 4000, parent, name, born, mode, uid, gid, mtime, "
-                 "ctime, size, create_rev, version, nlink, entries, lease, seq, vseq, chash, ord, jump, jver, jj, jjver, xattr, lost FROM node WHERE "
+                 "ctime, size, create_rev, version, nlink, entries, lease, seq, vseq, chash, ord, jump, jver, jj, jjver, xattr, lost, lost_by FROM node WHERE "
                  "name = CAST('f' AS BLOB)", "damage");
 }
 
