@@ -146,6 +146,19 @@ exits_with() {
     same holders "$(rows holds)" 0
 }
 
+@test "the job is ended although nobody reads the messages" {
+    local full
+    mkfifo pipe && exec {full}<>pipe
+    dd if=/dev/zero of=pipe bs=1 oflag=nonblock 2>/dev/null || true
+    "$QUORUMFS" lock "$T" --token-file line -- sh -c 'echo $$ >pid; exec sleep 1000' 2>pipe 3>&- &
+    job=$! jobs+=("$!")
+    wait_until 30 test -s pid
+    quorumfs token revoke "$T" --mount "$M1"
+    wait_until 60 has_ended "$(<pid)"
+    head -c 4096 <&"$full" >/dev/null
+    exits_with "$job" 1
+}
+
 @test "taking the right away ends the job, while the lock stays" {
     local change
     for change in 'update --read x' revoke; do

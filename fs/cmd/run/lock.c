@@ -384,9 +384,9 @@ static int keep(struct child *child, void *data)
                         : pthread_create(&watcher, NULL, l->by_token ? renew_lock : watch_lock, l);
     lost = error ? strerror(error) : l->by_token ? hold_by_token(l, child) : hold(l, child);
     if (lost) {
+        has_ended = child_end(child); /* first, since the message waits if nobody reads stderr */
         client_warn("the lock \"%s\" is lost, so \"%s\" has to end: %s", l->name, l->c->run[0],
                     lost);
-        has_ended = child_end(child);
     }
     if (!error) {
         (void)eventfd_write(l->done, 1);
