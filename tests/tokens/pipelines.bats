@@ -138,6 +138,16 @@ exit_codes() {
 
 @test "--exit-code gives 1 for a difference, and more for an error" { by_each_way exit_codes; }
 
+@test "--exit-code is no 0 for a change in a directory that is closed to the user" {
+    local before user=(setpriv --reuid 1234 --regid 1234 --clear-groups)
+    install -m 755 "$QUORUMFS" program
+    mkdir -p "$M1/$T.d/closed" && chmod 700 "$M1/$T.d/closed"
+    before=$(<"$M1/.quorum/revision")
+    echo 2 >"$M1/$T.d/closed/f"
+    same status "$(status_of "${user[@]}" ./program diff "$before" "$M1/$T.d" --exit-code)" 2
+    grep 'cannot read .*closed' err
+}
+
 preview() {
     rm -rf copy && mkdir copy && cp -r "$M1/app" copy
     echo 2 >src/a && chmod 755 src/a && rm -r src/d && mkdir src/e && echo 3 >src/e/c

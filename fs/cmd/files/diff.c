@@ -4,9 +4,11 @@
 #include <unistd.h>
 
 #include "fs/cmd/base/pager.h"
+#include "fs/cmd/endpoint/endpoint.h"
 #include "fs/cmd/endpoint/old_path.h"
 #include "fs/cmd/endpoint/open.h"
 #include "fs/cmd/endpoint/revision.h"
+#include "fs/cmd/endpoint/update.h"
 #include "fs/cmd/files/last_change.h"
 #include "fs/cmd/files/link_target.h"
 #include "fs/cmd/files/patch.h"
@@ -83,6 +85,14 @@ static int find_range(struct client *c, const struct diff_words *w, const char *
     return status ? status : revision_find(c, w->new_rev ? w->new_rev : "head", true, new_rev);
 }
 
+static bool may_meet_closed(struct client *c)
+{
+    struct update_caller caller;
+
+    return endpoint_rules(c)->knows_local_users &&
+           (update_ask_caller(c, &caller) || !caller.is_root);
+}
+
 int client_diff(struct client *c)
 {
     struct patch p = {.c = c, .path = ""};
@@ -111,6 +121,9 @@ int client_diff(struct client *c)
         if (!status)
             status = patch_touch_between(&p, old_rev, new_rev);
     }
+    /* The log hides the changes in directories that are closed to the user. */
+    if (!status && c->option[CLIENT_EXIT_CODE] && w.old_rev && may_meet_closed(c))
+        patch_touch(&p, &(struct event){.what = "put", .path = p.path, .cause = ""});
     if (!status)
         status = pager_begin(c);
     if (!status && w.old_rev)
