@@ -61,7 +61,7 @@ costs() { # costs MOUNT DIRECTORY JOB MOST
         costs "$mount" "$deep" read 3.2
         costs "$mount" "$deep" ls 2.2
         costs "$mount" "$deep" git 1.3
-        costs "$mount" "$deep" put 6.5
+        costs "$mount" "$deep" put 7.5 # O_TRUNC is a request of its own
     done
     member_stop 1
     members_start 1
