@@ -75,12 +75,12 @@ hash_kv() { ctl endpoint hashkv "$@" | cut -d, -f2; }
     has "$(ctl defrag)" Finished
 }
 
-@test "HashKV tells a user nothing about a key that it may not read" {
+@test "HashKV is denied to a user who may not read a key, as a range is" {
     local before
     chmod 755 .
     before=$(as_user 1234 hash_kv)
     (umask 077 && echo secret >f)
-    same "the hash" "$(as_user 1234 hash_kv)" "$before"
+    fails_with 'permission denied' as_user 1234 ctl endpoint hashkv
     chmod 644 f
     [ "$(as_user 1234 hash_kv)" != "$before" ]
 }

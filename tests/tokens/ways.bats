@@ -229,7 +229,7 @@ links_and_errors() {
     ends_with 1 'put writes only files' q put app/d 1
     ends_with 1 'out of range' q get app/d/f --at 999999
     ends_with 1 'is not in the tree' q log app/never
-    ends_with 2 'allowed are' q put app/k 1 -m "$(seq 999)"
+    q put app/k 1 -m "$(seq 999)"
 }
 
 @test "links and errors" { by_each_way links_and_errors; }
