@@ -170,6 +170,24 @@ checks() {
 
 @test "announce --check lists a service only while its check succeeds" { by_both checks announcer; }
 
+@test "announce --check removes its file after a restart during which the check failed" {
+    touch "$S/ready"
+    start service quorumfs announce "$M1/$T/f" up --ttl 1h --interval 100ms --check 'test -e ready' -- "${JOB[@]}" end
+    becomes value up cat "$M1/$T/f"
+    member_end 1
+    wait_until 10 grep 'not announced for now' "$S/service.err"
+    members_start 1
+    wait_until 10 grep 'announced again' "$S/service.err"
+    member_end 1
+    rm "$S/ready"
+    wait_until 10 grep 'cannot be removed' "$S/service.err"
+    members_start 1
+    becomes entries '' ls "$M1/$T"
+    same leases "$(ls "$M1/.quorum/leases")" ''
+    touch "$S/ready"
+    becomes value up cat "$M1/$T/f"
+}
+
 LOOKS_AT_TERM=(sh -c 'trap "cat $0 || echo gone; exit 7" TERM; echo begun; while :; do sleep 0.05; done')
 
 terms() {

@@ -21,8 +21,9 @@
 struct leased_file {
     struct announcement a;
     int64_t ttl_ns;
-    char *lease; /* its directory; the last six characters differ from one lease to the next */
-    int alive;   /* -1: there is no lease */
+    char *lease;    /* its directory; the last six characters differ from one lease to the next */
+    int alive;      /* -1: the lease is not held */
+    bool may_exist; /* the lease, which outlasts `alive` if the member is restarted */
 };
 
 /* The functions below return 0, an errno or MOUNT_NO_LEASE. */
@@ -63,6 +64,28 @@ static void drop_lease(struct leased_file *f)
     f->alive = -1;
 }
 
+/* The directory is opened first, since ENOENT must not come from a mount that is missing. */
+static int end_lease(struct leased_file *f)
+{
+    int error = 0;
+
+    if (f->may_exist) {
+        const char *control = mount_control(f->a.c);
+        const int dir = open(control, O_PATH | O_CLOEXEC);
+
+        if (dir < 0)
+            error = errno == ENOENT ? ENOTCONN : errno;
+        else if (unlinkat(dir, f->lease + strlen(control) + 1, AT_REMOVEDIR) && errno != ENOENT)
+            error = errno;
+        if (dir >= 0)
+            close(dir);
+    }
+    f->may_exist = error != 0;
+    cleanup_forget(CLEANUP_CONTROL);
+    drop_lease(f);
+    return error;
+}
+
 static int announce(struct leased_file *f)
 {
     struct client *c = f->a.c;
@@ -78,6 +101,7 @@ static int announce(struct leased_file *f)
     }
     if (!error) {
         f->alive = open(client_format(c, "%s/alive", f->lease), O_WRONLY | O_CLOEXEC);
+        f->may_exist = f->alive >= 0;
         error = f->alive < 0 ? errno : put(f);
     }
     if (error)
@@ -104,27 +128,29 @@ static int look_at_file(const struct leased_file *f)
 static bool holds_lease(struct leased_file *f)
 {
     enum { OPENS_MAX = 3 };
-    bool may_exist = f->alive >= 0;
+    bool may_open = f->may_exist;
 
     for (int opens = 0; !has_lease(f); opens++) {
-        if (!may_exist || opens == OPENS_MAX)
+        if (!may_open || opens == OPENS_MAX)
             return false;
         if (f->alive >= 0)
             close(f->alive);
         f->alive = open(client_format(f->a.c, "%s/alive", f->lease), O_WRONLY | O_CLOEXEC);
-        may_exist = f->alive >= 0 || endpoint_has_restarted(errno);
+        may_open = f->alive >= 0 || endpoint_has_restarted(errno);
     }
     return true;
 }
 
-/* The lease ends if the member is cut off or mounted anew. The file may be removed or replaced.
+/* The lease ends if the member is away for too long. The file may be removed or replaced.
  * EEXIST: there was nothing to do. */
 static int repair(struct leased_file *f)
 {
     int error;
 
     if (!holds_lease(f)) {
-        drop_lease(f);
+        error = end_lease(f);
+        if (error)
+            return error;
         return access(mount_control(f->a.c), F_OK) ? ENOTCONN : announce(f);
     }
     error = look_at_file(f);
@@ -178,10 +204,8 @@ static int withdraw(struct announcement *a)
 
     if (has_lease(f) && look_at_file(f) == ENODATA) /* it was replaced since the last look */
         (void)put(f);
-    error = rmdir(f->lease) ? errno : 0;
-    cleanup_forget(CLEANUP_CONTROL);
-    drop_lease(f);
-    return error && error != ENOENT ? client_fail(a->c, "%s", mount_strerror(error)) : 0;
+    error = end_lease(f);
+    return error ? client_fail(a->c, "%s", mount_strerror(error)) : 0;
 }
 
 int announce_open_mount(struct client *c, struct announcement **out)
