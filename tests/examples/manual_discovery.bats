@@ -188,6 +188,25 @@ checks() {
     becomes value up cat "$M1/$T/f"
 }
 
+successor() {
+    touch ready
+    start older quorumfs announce "$P/f" older "${way[@]}" --ttl 3s --interval 100ms --check 'test -e ready' -- "${JOB[@]}" never
+    becomes value older cat "$M1/$P/f"
+    start newer quorumfs announce "$P/f" newer "${way[@]}" --check true -- "${JOB[@]}" end
+    becomes value newer cat "$M1/$P/f"
+    rm ready
+    wait_until 10 grep 'has failed' older.err
+    touch ready
+    wait_until 10 grep succeeds older.err
+    sleep 0.5 # in which it would take the file; a slow machine can only miss that
+    same value "$(cat "$M1/$P/f")" newer
+    touch end
+    exits newer 0
+    becomes value older cat "$M1/$P/f"
+}
+
+@test "announce --check leaves the file to a later announce when it recovers" { by_both successor announcer; }
+
 LOOKS_AT_TERM=(sh -c 'trap "cat $0 || echo gone; exit 7" TERM; echo begun; while :; do sleep 0.05; done')
 
 terms() {

@@ -24,6 +24,7 @@ struct leased_file {
     char *lease;    /* its directory; the last six characters differ from one lease to the next */
     int alive;      /* -1: the lease is not held */
     bool may_exist; /* the lease, which outlasts `alive` if the member is restarted */
+    bool was_put;   /* only the first put takes the file from another announcer */
 };
 
 /* The functions below return 0, an errno or MOUNT_NO_LEASE. */
@@ -53,6 +54,7 @@ static int put(struct leased_file *f)
         error = errno;
     if (fd >= 0)
         close(fd);
+    f->was_put |= !error;
     return error;
 }
 
@@ -151,11 +153,14 @@ static int repair(struct leased_file *f)
         error = end_lease(f);
         if (error)
             return error;
-        return access(mount_control(f->a.c), F_OK) ? ENOTCONN : announce(f);
+        if (access(mount_control(f->a.c), F_OK))
+            return ENOTCONN;
     }
-    error = look_at_file(f);
+    error = f->was_put ? look_at_file(f) : ENOENT;
     if (error != ENOENT && error != ENODATA)
         return error ? error : EEXIST;
+    if (f->alive < 0)
+        return announce(f);
     error = make_directories(f);
     return error ? error : put(f);
 }
