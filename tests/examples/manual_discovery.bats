@@ -207,24 +207,22 @@ successor() {
 
 @test "announce --check leaves the file to a later announce when it recovers" { by_both successor announcer; }
 
-LOOKS_AT_TERM=(sh -c 'trap "cat $0 || echo gone; exit 7" TERM QUIT; echo begun; while :; do sleep 0.05; done')
+LOOKS_AT_TERM=(sh -c 'trap "cat $0 || echo gone; exit 7" TERM; echo begun; while :; do sleep 0.05; done')
 
 terms() {
-    local round check
-    for round in TERM: TERM:--check=true QUIT:; do
-        check=${round#*:}
+    local check
+    for check in '' --check=true; do
         rm -f service.out
-        start service quorumfs announce "$P/f" up "${way[@]}" ${check:+"$check"} -- \
-            env --default-signal=QUIT "${LOOKS_AT_TERM[@]}" "$M1/$P/f"
+        start service quorumfs announce "$P/f" up "${way[@]}" ${check:+"$check"} -- "${LOOKS_AT_TERM[@]}" "$M1/$P/f"
         prints service begun
         becomes value up cat "$M1/$P/f"
-        kill "-${round%:*}" "$(pid_of service)"
+        kill "$(pid_of service)"
         exits service 7
         prints service 'begun gone'
     done
 }
 
-@test "announce removes its file before it passes SIGTERM or SIGQUIT on" { by_both terms announcer; }
+@test "announce removes its file before it passes SIGTERM on" { by_both terms announcer; }
 
 hung_member() {
     start service quorumfs announce "$P/f" up "${way[@]}" -- "${LOOKS_AT_TERM[@]}" none

@@ -47,7 +47,7 @@ struct child {
     char survivors[ENDING_TEXT_SIZE];
     /* While this is set, child_wait does not let the wrapper end with the status of COMMAND. */
     bool withholds_status;
-    /* If it is set, it runs before SIGTERM or SIGQUIT is passed on, and may take some seconds. */
+    /* If it is set, it runs before SIGTERM is passed on, and may take some seconds. */
     void (*before_term)(void *data);
     void *data;
     /* For each signal: when the keeper got it, and until when COMMAND is taken to have it. */

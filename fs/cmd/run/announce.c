@@ -13,7 +13,7 @@
 #include "fs/cmd/endpoint/open.h"
 #include "store/base/units.h"
 
-enum { WITHDRAWAL_S = 3 }; /* for which SIGTERM or SIGQUIT is held back at most */
+enum { WITHDRAWAL_S = 3 }; /* for which SIGTERM is held back at most */
 
 struct announcer {
     struct announcement *a;
@@ -99,7 +99,7 @@ static void withdraw_before_term(void *data)
     until.tv_sec += WITHDRAWAL_S;
     n->has_thread = pthread_timedjoin_np(n->thread, NULL, &until) != 0;
     if (n->has_thread)
-        client_warn("\"%s\" is not removed yet, but its command gets the signal now", n->a->path);
+        client_warn("\"%s\" is not removed yet, but its command gets SIGTERM now", n->a->path);
 }
 
 static int keep(struct child *child, void *data)
@@ -124,7 +124,7 @@ static int keep(struct child *child, void *data)
         (void)eventfd_write(a->stop, 1);
     if (n->has_thread)
         pthread_join(n->thread, NULL);
-    else /* an outage may have ended since the signal */
+    else /* an outage may have ended since SIGTERM */
         withdraw(a, error);
     if (a->close)
         a->close(a);
