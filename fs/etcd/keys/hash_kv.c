@@ -1,6 +1,6 @@
 /* HashKV: a hash of the keys as of a revision, by which an operator compares members.
  *
- * It covers what a range of all keys shows to the caller. So it tells nothing about other keys. */
+ * It covers what a range of all keys shows to the caller, and is denied where that is. */
 #include <openssl/evp.h>
 #include <stdlib.h>
 
