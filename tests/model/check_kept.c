@@ -4,7 +4,7 @@
  *
  *   1. A read is exact or refused, and never refused from the floor on.
  *   2. The log from the floor on is complete, with authors, and history/ has just what it lists.
- *   3. A directory below its share loses nothing.
+ *   3. A directory below its share loses nothing, unless the root itself keeps changing.
  *   4. The kept bytes are within the budget, and the check finds the tables sound.
  *
  * With KEPT_VICTIM=random, any kept change may be forgotten at any time: all but 3 must still hold.
@@ -36,6 +36,7 @@ static int64_t rev = 1, quiet_from;
 static bool is_random;
 static const char *path = ""; /* that is being compared */
 static int64_t floor_rev;     /* its floor */
+static bool is_root_busy;     /* the root's own changes are the cause of that */
 static int64_t n_kept_reads, n_refused, n_kept_events;
 
 static const char *const names[] = {"a", "b", "c", "d", "e"};
@@ -427,6 +428,7 @@ static void find_floor(const char *of)
     EXPECT(floor_rev >= g.forgotten && floor_rev <= g.compacted);
     EXPECT(!busy.len || floor_rev > g.forgotten);
     floor_rev += floor_rev == 0;
+    is_root_busy = busy.len == 1 && *busy.data == '.';
     buf_fini(&busy);
 }
 
@@ -451,7 +453,8 @@ static void compare_policy(void)
     kit_compact_all(&p.a);
     kit_compact_all(&p.b);
     find_floor("quiet");
-    EXPECT(is_random || floor_rev <= quiet_from || floor_rev == kit_glance(&p.a).forgotten);
+    EXPECT(is_random || is_root_busy || floor_rev <= quiet_from ||
+           floor_rev == kit_glance(&p.a).forgotten);
     EXPECT(kit_glance(&p.a).kept_bytes <= BUDGET && kit_glance(&p.b).kept_bytes <= BUDGET);
 }
 
