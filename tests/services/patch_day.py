@@ -78,7 +78,9 @@ class Day:
         members = ",".join(f"{n}={host}.test:740{n}" for n, host in enumerate(HOSTS, 1))
         for n, machine in enumerate(self.machines.values(), 1):
             options = f"--id {n} --cluster {members} --key /srv/shared/key"
-            machine.run(f"mkdir /var/lib/quorumfs && quorumfs init /var/lib/quorumfs/q {options}")
+            # The cluster is one of the old release, also where that is upgraded already.
+            machine.run("dpkg -x /srv/old.deb /opt/old && mkdir /var/lib/quorumfs")
+            machine.run(f"/opt/old/usr/bin/quorumfs init /var/lib/quorumfs/q {options}")
         self.on_all(lambda m: m.run("systemctl enable --now quorumfs@q && quorumfs status --wait"))
         if not IS_WHOLE:
             self.first.run("quorumfs config set session-ttl 60s")
