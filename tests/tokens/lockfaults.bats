@@ -65,7 +65,7 @@ has_other_member() { its_member | grep -vx "$1"; }
 @test "a keeper that is stopped ends its job first" {
     start_holder 3s
     start_rival 1
-    kill -STOP "$holder" "$(pgrep -P "$holder")"
+    kill -STOP "$holder" "$(pgrep -P "$(pgrep -P "$holder")")"
     rival_runs
     kill -CONT "$holder"
     passes_on_safely

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # `quorumfs lock` with a token: the everyday cases, and the refusals. lockfaults.bats has the faults.
-# shellcheck disable=SC2016,SC2153,SC2154
+# shellcheck disable=SC2016,SC2030,SC2031,SC2034,SC2153,SC2154
 load ../lib/harness
 load ../lib/cluster
 load ../lib/commands
@@ -128,14 +128,28 @@ exits_with() {
 }
 
 @test "a killed command or keeper leaves no process, and then no lock" {
-    local victim
-    for victim in '$job' '$(pgrep -P $job)'; do
+    local victims guard keeper
+    for victims in '$job' '$keeper' '$guard $keeper'; do
         rm -f pid
         start_stranger lock "$T" --token-file line -- sh -c 'setsid sleep 1000 & echo $! >pid; wait'
         wait_until 30 test -s pid
-        eval "kill -9 $victim"
+        guard=$(pgrep -P "$job") && keeper=$(pgrep -P "$guard")
+        eval "kill -9 $victims"
         quorumfs lock "$T" --mount "$M1" --timeout 15s -- test ! -e "/proc/$(<pid)/cwd"
     done
+}
+
+@test "nor does a killed process group, or a keeper that is killed after the command has ended" {
+    local script='setsid sleep 1000 & echo $! >pid; echo $PPID >keeper'
+    setsid "$QUORUMFS" lock "$T" --token-file line -- sh -c "$script; wait" 3>&- &
+    job=$!
+    wait_until 30 test -s keeper
+    kill -9 -- "-$job"
+    wait_until 10 has_ended "$(<pid)"
+    quorumfs token update "$T" --lock "$T-2" --mount "$M1"
+    quorumfs lock "$T-2" --token-file line -- sh -c "$script" >/dev/null 3>&-
+    kill -9 "$(<keeper)"
+    wait_until 10 has_ended "$(<pid)"
 }
 
 @test "a job outlives the file of its token" {

@@ -29,7 +29,10 @@ int child_exit_status(int status);
  *
  * The wrapper passes signals on, and ends when and as COMMAND ends. The keeper holds the lock or
  * the lease until all descendants have ended. All are in one process group, so that COMMAND can use
- * the terminal. */
+ * the terminal.
+ *
+ * If no descriptor holds the lock, the descendants would outlive it once the keeper is killed. So a
+ * guard then stands between wrapper and keeper, outside of that group, and ends them. */
 
 /* What the keeper knows of COMMAND. */
 struct child {

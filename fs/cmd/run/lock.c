@@ -406,7 +406,7 @@ static int keep(struct child *child, void *data)
 }
 
 /* On a mount, what the job has started holds the lock by its descriptors if the keeper is killed.
- * With a token nothing does, so this process adopts it and ends it. */
+ * With a token the guard ends it. If that is killed too, this process adopts it and does so. */
 static int run_job(struct lock *l)
 {
     struct child orphans = {.signals = -1, .wrapper = -1};
