@@ -58,7 +58,7 @@ advises() {
     fails_with 'did not finish' quorumfs mount restored other
     quorumfs restore b.db restored
 
-    ends_with 2 'write the whole name, --ttl or --token-file' quorumfs announce --t=5 up/a v -- true
+    ends_with 2 'write the whole name, --ttl or --timeout or --token-file' quorumfs announce --t=5 up/a v -- true
     ends_with 2 'write the whole name, --saves or --since' quorumfs log "$MNT" --s 1
     quorumfs log "$MNT" --si 1
     ends_with 2 'invite takes no option "--json"' quorumfs invite --members --json
