@@ -72,7 +72,7 @@ write_app() { types "host1# mkdir -p /mnt/q/app/run && echo 'listen $1;' >/mnt/q
     write_greeting later
     types host{2,3}'# systemctl stop quorumfs@q'
     installs 0.4.1 1
-    types releases.md#go-back-with-the-backup
+    types upgrades.md#go-back-with-the-backup
     runs 1 0.4.1
     reads_greeting 1 hello
 }
