@@ -119,6 +119,20 @@ revision $((r + 1)) TIME  root on $HOSTNAME (member 1), mkdir
     as_user diff "$r" 2>&1 | grep -qx +open
 }
 
+@test "diff fails for a directory whose changes are hidden from the user, as diff -r does" {
+    mkdir -p d/shut && echo 1 | tee d/shut/f d/private >d/open && chmod 700 d/{shut,private}
+    r=$(rev)
+    echo 2 | tee d/shut/f >d/open
+    ends_with 1 "cannot read \"$t/d/shut\"" as_user diff "$r" d/shut
+    fails_with "cannot read \"$t/d/shut\"" as_user diff "$r" d --json
+    as_user diff "$r" d | grep -qx +2
+    chmod 755 d/shut
+    fails_with "cannot read \"$t/d/shut\"" as_user diff "$r" d
+    r=$(rev)
+    echo 3 >d/open
+    as_user diff "$r" d >"$S/out" # the private file has not changed
+}
+
 @test "a user sees no names, writers and contents of what was closed since" {
     mkdir shut
     echo secret >shut/name

@@ -85,12 +85,35 @@ static int find_range(struct client *c, const struct diff_words *w, const char *
     return status ? status : revision_find(c, w->new_rev ? w->new_rev : "head", true, new_rev);
 }
 
+/* The log hides the changes in directories that are closed to the user. */
 static bool may_meet_closed(struct client *c)
 {
     struct update_caller caller;
 
     return endpoint_rules(c)->knows_local_users &&
            (update_ask_caller(c, &caller) || !caller.is_root);
+}
+
+/* Names each such directory, and counts it as unread. No content is read. */
+static int find_closed(struct patch *p, int64_t old_rev, int64_t new_rev)
+{
+    const struct revision_scope all = {p->path, REVISION_DEEP};
+    struct revision_query was = {.rev = old_rev, .scopes = &all, .n_scopes = 1}, is = was;
+    struct side old = {.root = -1, .top = ""}, new = old;
+    struct comparison k = {
+        .c = p->c, .old = &old, .new = &new, .names_only = true, .lenient = true};
+    int status = revision_open_some(p->c, &was, &old);
+
+    is.rev = new_rev;
+    if (!status)
+        status = revision_open_some(p->c, &is, &new);
+    if (!status)
+        status = compare(&k, p->path, true);
+    p->unread += k.unread;
+    compare_fini(&k);
+    side_close(&old);
+    side_close(&new);
+    return status;
 }
 
 int client_diff(struct client *c)
@@ -100,6 +123,7 @@ int client_diff(struct client *c)
     int64_t old_rev = 0, new_rev = 0;
     int status = take_words(c, &w);
     const bool has_path_last = w.path && w.path == c->words[1];
+    bool may_hide;
 
     p.skips_swap_files = !w.old_rev;
     if (!status)
@@ -121,8 +145,8 @@ int client_diff(struct client *c)
         if (!status)
             status = patch_touch_between(&p, old_rev, new_rev);
     }
-    /* The log hides the changes in directories that are closed to the user. */
-    if (!status && c->option[CLIENT_EXIT_CODE] && w.old_rev && may_meet_closed(c))
+    may_hide = !status && w.old_rev && old_rev != new_rev && may_meet_closed(c);
+    if (may_hide && c->option[CLIENT_EXIT_CODE])
         patch_touch(&p, &(struct event){.what = "put", .path = p.path, .cause = ""});
     if (!status)
         status = pager_begin(c);
@@ -130,6 +154,8 @@ int client_diff(struct client *c)
         link_target_warn(c, w.path, p.path, MIN(old_rev, new_rev), MAX(old_rev, new_rev));
     if (!status)
         status = patch_print(&p, old_rev, new_rev);
+    if (!status && may_hide && !p.unread && !c->option[CLIENT_EXIT_CODE])
+        status = find_closed(&p, old_rev, new_rev);
     patch_clear(&p);
     return status ? status : p.unread ? OPTS_EXIT_FAILED : 0;
 }
