@@ -117,6 +117,20 @@ PY
     same "from a removed local directory" "$(by --do get "$t/key" --mount "$MNT")" 1
 }
 
+@test "nor does one that leads into the tree from outside, so nothing there counts as absent" {
+    local path
+    mkdir -m 700 shut && echo 1 >shut/key
+    ln -s "$T" "$S/link" && ln -s "$T/shut/key" "$S/key" && ln -s "${MNT%/*}" "$S/above"
+    cd "$S"
+    for path in link/shut/key key "above/${MNT##*/}/$t/shut/key"; do
+        ends_with 1 denied as_user wait "$path" --absent --timeout 0 --mount "$MNT"
+    done
+    cd "${MNT%/*}"
+    ends_with 1 denied as_user get "${MNT##*/}/$t/shut/key" --mount "$MNT"
+    echo 2 >"$T/key" && mkdir -m 700 "$S/shut" && cd "$S/shut"
+    same "from a closed local directory" "$(as_user get "$t/key" --mount "$MNT")" 2
+}
+
 @test "a dry run succeeds while another process writes in DEST" {
     local n=0 writer
     install -d -o 1234 app && install -o 1234 /dev/null app/busy && echo 1 >"$S/src/f"

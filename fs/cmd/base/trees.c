@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "fs/cmd/base/path.h"
+#include "fs/cmd/base/symlinks.h"
 #include "fs/common/mounts.h"
 
 struct search {
@@ -78,6 +79,19 @@ const char *trees_mount_of(struct client *c, const char *absolute)
     const char *inside;
 
     return trees_locate(c, absolute, &inside);
+}
+
+static const char *read_outer_link(struct client *c, const char *path, void *has_link)
+{
+    const char *inside, *target = trees_locate(c, path, &inside) ? NULL : symlinks_read(c, path);
+
+    *(bool *)has_link |= target != NULL;
+    return target;
+}
+
+const char *trees_follow_outer_links(struct client *c, const char *absolute, bool *has_link)
+{
+    return symlinks_follow_by(c, absolute, read_outer_link, has_link);
 }
 
 bool trees_is_read_only(struct client *c, const char *absolute)

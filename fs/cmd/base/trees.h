@@ -10,6 +10,8 @@ const char *trees_mount_of(struct client *c, const char *absolute);
 /* The same, and `inside` gets the path from that root. The path may lead through a bind mount of a
  * part of the tree. */
 const char *trees_locate(struct client *c, const char *absolute, const char **inside);
+/* Where a path leads by the links that lie in no tree; the root is "". A link sets `has_link`. */
+const char *trees_follow_outer_links(struct client *c, const char *absolute, bool *has_link);
 /* An absolute path in a tree, as it is from the root of that tree. Any other text stays. */
 const char *trees_strip_mount(struct client *c, const char *path);
 /* Whether two mount points show the same tree. */

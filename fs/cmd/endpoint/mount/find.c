@@ -106,16 +106,21 @@ static const char *suggest_key(struct client *c, const char *path)
     return client_format(c, "; did you mean \"%s\"?", key);
 }
 
-/* Whether the working directory is known to be in no tree. One that was removed has no path. It
- * leaves errno as it is. */
-static bool works_outside(struct client *c)
+/* Whether a relative path that cannot be resolved is known to neither begin in a tree nor lead into
+ * one. A working directory that was removed has no path. It leaves errno as it is. */
+static bool stays_outside(struct client *c, const char *path)
 {
     const int error = errno;
     const char *here = path_absolute(c, ".");
+    bool is_outside, has_link = false;
     struct statfs fs;
-    const bool is_outside =
-        here ? !trees_mount_of(c, here) : !statfs(".", &fs) && fs.f_type != FUSE_SUPER_MAGIC;
 
+    if (here) {
+        path = trees_follow_outer_links(c, client_format(c, "%s/%s", here, path), &has_link);
+        is_outside = !trees_mount_of(c, here) && !(*path && trees_mount_of(c, path));
+    } else {
+        is_outside = !statfs(".", &fs) && fs.f_type != FUSE_SUPER_MAGIC;
+    }
     errno = error;
     return is_outside;
 }
@@ -133,7 +138,7 @@ int mount_open_path(struct client *c, const char *path, bool follow, const char 
     mount = absolute ? trees_locate(c, absolute, out) : NULL;
     if (mount && c->endpoint && !trees_are_same(c, mount, endpoint_name(c)))
         mount = NULL;
-    if (!mount && !path_is_anchored(path) && (absolute || works_outside(c))) {
+    if (!mount && !path_is_anchored(path) && (absolute || stays_outside(c, path))) {
         status = c->endpoint ? 0 : find_default(c);
         if (status)
             return status;
