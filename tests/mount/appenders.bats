@@ -95,6 +95,22 @@ os.write(fd, b"1")
 assert os.lseek(fd, 0, os.SEEK_CUR) == 1' "$F"
 }
 
+@test "so does RWF_APPEND, while a write at the old end leaves a hole" {
+    within 60 python3 -c '
+import os, pathlib, sys
+file = pathlib.Path(sys.argv[1])
+for flags in [os.O_TRUNC, os.O_TRUNC | os.O_SYNC, 0] * 20:
+    for how, content in (os.RWF_APPEND, b"ab"), (0, b"\0\0\0ab"):
+        file.write_text("old")
+        fd = os.open(file, os.O_WRONLY | flags)
+        if not flags:
+            os.ftruncate(fd, 0)
+        os.pwritev(fd, [b"a"], 3, how)
+        os.pwritev(fd, [b"b"], 4, how)
+        os.close(fd)
+        assert file.read_bytes() == content, (flags, how, file.read_bytes())' "$F"
+}
+
 @test "a command whose output is appended keeps its lines after SIGTERM" {
     mkfifo "$S/never"
     sh -c 'echo line; : >"$0/wrote"; read -r _ <"$0/never"' "$S" >>"$F" 3>&- &

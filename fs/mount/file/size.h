@@ -36,5 +36,7 @@ void size_written(struct inode *in, int64_t end);
  * end a reader's splice(2) by itself. But a lock's holder needs the new size. So do a writer's
  * mapping, and an open file with O_APPEND, whose offset the kernel counts from there. */
 bool size_hides_truncation(const struct inode *in);
+/* Whether the offset of a write may come from that size, by RWF_APPEND. Only the call tells. */
+bool size_may_misplace(const struct handle *h, int flags, int64_t off);
 
 #endif
