@@ -2,6 +2,7 @@
 # A shared mapping for writing ends its program, and the log says why. Mappings for reading work.
 # shellcheck disable=SC2016 # texts for other shells
 load ../lib/harness
+load ../lib/linger
 setup_file() { mount_file && allow_log 'cannot be written through a shared mapping'; }
 teardown_file() { unmount_file; }
 setup() { enter_test && needs_shared_mappings; }
@@ -38,6 +39,15 @@ assert mmap.mmap(fd, 0, prot=mmap.PROT_READ)[:] == b"value"
 threading.Thread(target=churn, daemon=True).start()
 mmap.mmap(fd, 0)[0] = 33'
     holds f value
+}
+
+@test "so it does on a mount that has outlived its daemon" {
+    put f value
+    cd /
+    restart HUP
+    expect_log 'took over the mount'
+    is_refused f $PYTHON -c "$STORE" "$T/f"
+    holds "$T/f" value
 }
 
 @test "so it does in a transaction and in a lease" {
