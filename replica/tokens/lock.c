@@ -12,6 +12,7 @@
 #include "store/base/units.h"
 
 enum { STEPS_MAX = 32, WAIT_PARTS = 10 };
+enum { FIRST_GRACE_MS = 1000 }; /* the default of --grace, which so costs no further commit */
 
 /* The owners of a lease's locks, in the order in which it takes them. */
 enum role { QUEUE = 1, NAME, PLACE, ROLES };
@@ -37,9 +38,24 @@ struct lock_call {
 
 static void step_done(struct token_server_request *req);
 
+/* The part of the TTL that is for ending the job. A waiter has no job, and must not block the lock
+ * for long if it dies. So the lease gets the whole grace only just before its holder is told. */
+static int64_t grace_ns(const struct lock_call *l, bool holds)
+{
+    return MIN(l->call->lock->grace_ms, holds ? UINT32_MAX : FIRST_GRACE_MS) * MS;
+}
+
+static int64_t wanted_ttl_ns(struct token_server *ts, const struct lock_call *l, bool holds)
+{
+    struct store_glance g;
+
+    store_glance(ts->r->store, &g);
+    return g.session_ttl_ns + grace_ns(l, holds);
+}
+
 static int64_t sure_ns(const struct lock_call *l)
 {
-    return l->lease.ttl_ns - l->call->lock->grace_ms * MS;
+    return l->lease.ttl_ns - grace_ns(l, l->fence != 0);
 }
 
 static void finish(struct token_server *ts, struct lock_call *l, int err)
@@ -156,15 +172,23 @@ static int take(struct token_server *ts, struct lock_call *l)
 
 static int grant(struct token_server *ts, struct lock_call *l)
 {
-    struct store_op op = {.kind = STORE_OP_LEASE,
-                          .flags = STORE_LEASE_GRANT,
-                          .name = {l->lease_name, strlen(l->lease_name)}};
+    const struct store_op op = {.kind = STORE_OP_LEASE,
+                                .flags = STORE_LEASE_GRANT,
+                                .name = {l->lease_name, strlen(l->lease_name)},
+                                .rev = wanted_ttl_ns(ts, l, false)};
     const int err = token_lease_check_room(ts, l->lease_name);
-    struct store_glance g;
 
-    store_glance(ts->r->store, &g);
-    op.rev = g.session_ttl_ns + l->call->lock->grace_ms * MS;
     return err ? err : submit(ts, l, &op);
+}
+
+static int change_lease(struct token_server *ts, struct lock_call *l, uint32_t how, int64_t ttl_ns)
+{
+    return submit(ts, l,
+                  &(struct store_op){.kind = STORE_OP_LEASE,
+                                     .flags = how,
+                                     .ino = l->lease.id,
+                                     .lease = l->lease.id,
+                                     .rev = ttl_ns});
 }
 
 static bool note_row(void *data, const struct store_lock *lock)
@@ -197,6 +221,7 @@ static int do_next(struct token_server *ts, struct lock_call *l)
 {
     const Qfp__Lock *wish = l->call->lock;
     const enum role last = wish->places ? PLACE : NAME;
+    const int64_t holders_ttl_ns = wanted_ttl_ns(ts, l, true);
     const int err = read_state(ts->views.reader, l);
 
     if (err == QE_NOENT)
@@ -204,11 +229,7 @@ static int do_next(struct token_server *ts, struct lock_call *l)
     if (err)
         return err;
     if (wish->is_done)
-        return submit(ts, l,
-                      &(struct store_op){.kind = STORE_OP_LEASE,
-                                         .flags = STORE_LEASE_REVOKE,
-                                         .ino = l->lease.id,
-                                         .lease = l->lease.id});
+        return change_lease(ts, l, STORE_LEASE_REVOKE, 0);
     if (wish->fence && wish->fence != l->rows[last].fence)
         return 0;
     if (l->renewed != l->lease.id) {
@@ -224,6 +245,8 @@ static int do_next(struct token_server *ts, struct lock_call *l)
         l->has_proclaimed = true;
         return change(ts, l, STORE_OP_PROCLAIM, last, 0);
     }
+    if (!wish->fence && l->lease.ttl_ns < holders_ttl_ns)
+        return change_lease(ts, l, STORE_LEASE_TTL, holders_ttl_ns);
     l->fence = l->rows[last].fence;
     return 0;
 }

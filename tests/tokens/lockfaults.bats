@@ -86,9 +86,9 @@ has_other_member() { its_member | grep -vx "$1"; }
     passes_on_safely
 }
 
-@test "a waiter that is killed leaves the queue" {
-    start_holder 3s
-    nsenter --net="/run/netns/$(netns_name 4)" "$QUORUMFS" lock "$T" --token-file line -- true 3>&- &
+@test "a waiter that is killed leaves the queue, however long its grace is" {
+    start_holder 3s --grace 1h
+    nsenter --net="/run/netns/$(netns_name 4)" "$QUORUMFS" lock "$T" --token-file line --grace 1h -- true 3>&- &
     wait_until 30 grep -P "/$T\tnamed\twaits" "$M1/.quorum/holders"
     kill -9 $!
     wait_until 30 eval "! grep -P '/$T\tnamed\twaits' '$M1/.quorum/holders'"
