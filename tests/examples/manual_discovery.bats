@@ -299,3 +299,11 @@ lists() { becomes "the servers" "$1" grep -c server web.list; }
     kill -CONT "$(<web2.pid)"
     becomes answers '2 3' answers
 }
+
+@test "the manual's list for nginx has servers with names and with IPv6 too" {
+    mkdir bin && ln -s "$QUORUMFS" bin/quorumfs && ln -s /bin/true bin/nginx
+    echo 10.0.0.7:80 >"$M1/$T/a" && echo web-7.lan:80 >"$M1/$T/b" && echo '[fd00::7]:80' >"$M1/$T/c"
+    echo 'x:80; include /etc/shadow:1' >"$M1/$T/d"
+    PATH=$S/bin:$PATH QUORUMFS_TOKEN_FILE=$S/reader shell list "$(block 2)"
+    becomes list 'server 10.0.0.7:80; server web-7.lan:80; server [fd00::7]:80;' xargs -a web.list
+}
