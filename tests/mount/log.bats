@@ -133,6 +133,16 @@ revision $((r + 1)) TIME  root on $HOSTNAME (member 1), mkdir
     as_user diff "$r" d >"$S/out" # the private file has not changed
 }
 
+@test "the closed directory of the tokens' rights fails no user's diff of the whole tree" {
+    mkdir -m 700 "$MNT/.quorum-parts"
+    r=$(rev)
+    echo 1 >f
+    as_user diff "$r" "$MNT" >"$S/out"
+    grep -qx +1 "$S/out"
+    ends_with 1 'cannot read ".quorum-parts"' as_user diff "$r" "$MNT/.quorum-parts"
+    rmdir "$MNT/.quorum-parts"
+}
+
 @test "a user sees no names, writers and contents of what was closed since" {
     mkdir shut
     echo secret >shut/name

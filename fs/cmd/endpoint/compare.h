@@ -37,6 +37,7 @@ struct comparison {
     bool lenient;   /* what may not be read is a warning, and is counted in `unread` */
     bool is_quiet;  /* it gets no warning */
     bool skips_git; /* a .git that only the new side has counts as excluded, with a warning */
+    bool skips_tokens; /* so does the directory of the tokens' rights, without a warning */
     size_t unread;
     struct progress *progress; /* counts names; may be NULL */
     struct changes changes;

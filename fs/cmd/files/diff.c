@@ -94,14 +94,19 @@ static bool may_meet_closed(struct client *c)
            (update_ask_caller(c, &caller) || !caller.is_root);
 }
 
-/* Names each such directory, and counts it as unread. No content is read. */
+/* Names each such directory, and counts it as unread. No content is read. That of the tokens'
+ * rights is closed in every tree, and holds none of the user's files. */
 static int find_closed(struct patch *p, int64_t old_rev, int64_t new_rev)
 {
     const struct revision_scope all = {p->path, REVISION_DEEP};
     struct revision_query was = {.rev = old_rev, .scopes = &all, .n_scopes = 1}, is = was;
     struct side old = {.root = -1, .top = ""}, new = old;
-    struct comparison k = {
-        .c = p->c, .old = &old, .new = &new, .names_only = true, .lenient = true};
+    struct comparison k = {.c = p->c,
+                           .old = &old,
+                           .new = &new,
+                           .names_only = true,
+                           .lenient = true,
+                           .skips_tokens = true};
     int status = revision_open_some(p->c, &was, &old);
 
     is.rev = new_rev;
