@@ -39,6 +39,12 @@ static bool is_by_any(const struct event *e, const char *const *commands)
     return *commands;
 }
 
+bool save_is_for_announcement(const struct event *e)
+{
+    return is(e, "mkdir") && !*e->cause &&
+           is_by_any(e, (const char *[]){"quorumfs", "qfs-keeper", NULL});
+}
+
 /* They create files with O_EXCL, so each file is empty for one revision. */
 static bool does_one_job(const struct event *e)
 {

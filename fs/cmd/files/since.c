@@ -5,6 +5,7 @@
 
 #include "fs/cmd/endpoint/events.h"
 #include "fs/cmd/endpoint/revision.h"
+#include "fs/cmd/files/save.h"
 #include "fs/cmd/files/spare.h"
 
 /* `with_below`: the event replaces what is below its path too. A rename may name a path outside. */
@@ -51,7 +52,7 @@ static int check_event(const struct since *s, const struct event *e)
 
     if (replaces && is_attrib && !s->counts_touch)
         status = is_more_than_touch(s, e, &replaces);
-    if (status || !replaces)
+    if (status || !replaces || save_is_for_announcement(e))
         return status;
     client_explain(s->k->c, "%srevision %" PRId64 " has changed \"%s\" since",
                    s->is_condition ? "nothing was changed: " : "", e->rev, e->path);
