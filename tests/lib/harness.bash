@@ -151,8 +151,12 @@ needs_linux() { # needs_linux VERSION FEATURE
     linux_is_at_least "$1" || skip "Linux before $1 has no $2"
 }
 
-needs_whole_sendfile() { # the conditions of "sendfile and splice" in quorumfs-rare(7)
+needs_calls() {
     [[ ${QFS_TEST_FAILPOINTS:-} != *fs.call.fo* ]] || skip "the daemon cannot see system calls"
+}
+
+needs_whole_sendfile() { # the conditions of "sendfile and splice" in quorumfs-rare(7)
+    needs_calls
     [ "$(readlink /proc/self/ns/pid)" = 'pid:[4026531836]' ] || skip "this is a container with pids of its own"
 }
 

@@ -96,6 +96,7 @@ assert os.lseek(fd, 0, os.SEEK_CUR) == 1' "$F"
 }
 
 @test "so does RWF_APPEND, while a write at the old end leaves a hole" {
+    needs_calls
     within 60 python3 -c '
 import os, pathlib, sys
 file = pathlib.Path(sys.argv[1])

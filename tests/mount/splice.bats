@@ -8,10 +8,6 @@ teardown() { leave_test; }
 
 senders() { within 60 python3 "$BATS_TEST_DIRNAME/senders.py" "$@"; }
 
-needs_calls() {
-    [[ ${QFS_TEST_FAILPOINTS:-} != *fs.call.fo* ]] || skip "the daemon cannot see system calls"
-}
-
 @test "copiers and servers get one version, whatever a writer does after their open" {
     needs_whole_sendfile
     senders disturb f by_sendfile by_splice by_server
