@@ -85,7 +85,7 @@ function put_setting(passage, i, help,    initial) {
     put(passage, "| `" text[i + 1] "` | " escaped(help "; " text[i + 3]) initial " |")
 }
 
-function put_command(i,    name, passage, forms, n_forms, k) {
+function put_command(i,    name, passage, forms, n_forms, k, rows) {
     passage = name = field(i, ".name")
     sub(/ .*/, "", passage)
     put("synopsis", "| `quorumfs " name "` | " escaped(field(i, ".summary")) " |")
@@ -95,9 +95,9 @@ function put_command(i,    name, passage, forms, n_forms, k) {
         put(passage, folded("quorumfs " name, forms[k]))
     put(passage, "```")
     if (!find(i, ".options")) return
-    put(passage, "\n| Option | Effect |\n| --- | --- |")
     for (k = find(i, ".options") + 3; token[k] == "{"; k = behind(k))
-        put_option(passage, k)
+        if (text[k + 5] != "prints JSON") rows = rows "\n" option_row(k) # command.md says that once
+    if (rows) put(passage, "\n| Option | Effect |\n| --- | --- |" rows)
 }
 
 # A usage is folded only between its arguments, which may be in brackets and have spaces.
@@ -115,10 +115,10 @@ function folded(line, form,    done, argument) {
 }
 
 # The row is a struct command_option: the id, the letter, the name, the value and the help.
-function put_option(passage, i,    names) {
+function option_row(i,    names) {
     if (token[i + 2] != "0") names = "`-" substr(token[i + 2], 2, 1) "`"
     if (text[i + 3] != "") names = names (names ? ", " : "") "`--" text[i + 3] "`"
-    put(passage, "| " names " " escaped(text[i + 4]) " | " escaped(text[i + 5]) " |")
+    return "| " names " " escaped(text[i + 4]) " | " escaped(text[i + 5]) " |"
 }
 
 # The call is series_TYPE(out, NAME, HELP, ...) or series_head(out, NAME, TYPE, HELP).
