@@ -67,7 +67,7 @@ RISKS = (
     "cluster/lockstorm",
     "cluster/behind-timed",
     "cluster/(links|oneway|thin|uplink)-timed",
-    "cluster/(linear|serializable|killed|links)-(one|two)-old(-timed)?",
+    "cluster/(linear|serializable|links)-(one|two)-old(-timed)?",
     "fault/gray",
     "services/(patch_day-timed|path_units|watch_suites)",
     "jobs/(events|pairs)",

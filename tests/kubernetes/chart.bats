@@ -153,9 +153,10 @@ END
     chart upgrade
     cluster status
     wait_until 60 fails_with 'do not know this token' "$QUORUMFS" ls conf --token-file y.token
-    chart upgrade --set 'tokens.y.read={conf}'
+    chart upgrade --set 'tokens.y.read={conf},tokens.y.lock={job}'
     cluster status
     "$QUORUMFS" ls conf --token-file y.token
+    "$QUORUMFS" lock job --token-file y.token -- true
 }
 
 @test "what is changed by hand is put back, and a token that was made by hand is left alone" {
