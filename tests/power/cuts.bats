@@ -113,6 +113,7 @@ survives_cut() { # survives_cut SEED
 survives_cuts() { # survives_cuts TYPE SIZE
     local round old
     ! in_hunt || old=$("$QFS_LIB/release.sh" 23266ff0)
+    ! in_hunt || allow_log 'were readable by all users' # 0.10.0 leaves them so in a directory that exists
     CLUSTER_INIT_BY=${old:-} cluster_on "$@"
     record_a_life
     for round in $(seq "${QFS_CUTS:-10}"); do
