@@ -30,11 +30,9 @@ void transfer_step(struct replica *r)
     struct transfer *t = &r->transfer;
     raft_id voters[2];
     bool leads = raft_state(&r->raft) == RAFT_LEADER, wanted;
-    uint32_t to;
 
     pthread_mutex_lock(&t->lock);
     wanted = t->wanted && !t->over;
-    to = t->to;
     if (wanted && (!leads || guard_voters(&r->guard, voters, 2) < 2 || clock_boottime_ns() > t->until_ns)) {
         t->over = true;
         wanted = false;
@@ -42,31 +40,29 @@ void transfer_step(struct replica *r)
     }
     pthread_mutex_unlock(&t->lock);
     if (wanted && !guard_transferring(&r->guard) && guard_settled(&r->guard)) /* libraft's own choice may be one that is away */
-        transfer_try(r, to ? to : change_successor(r));
+        transfer_try(r, change_successor(r));
 }
 
-void transfer_begin(struct replica *r, uint32_t to, int64_t until_ns)
+void transfer_begin(struct replica *r, int64_t until_ns)
 {
     struct transfer *t = &r->transfer;
 
     pthread_mutex_lock(&t->lock);
     t->wanted = true;
     t->over = false;
-    t->to = to;
     t->until_ns = until_ns;
     pthread_mutex_unlock(&t->lock);
     loop_wake(r);
 }
 
-int transfer_wait(struct replica *r, uint32_t to, int64_t until_ns)
+void transfer_wait(struct replica *r, int64_t until_ns)
 {
     struct transfer *t = &r->transfer;
 
-    transfer_begin(r, to, until_ns);
+    transfer_begin(r, until_ns);
     pthread_mutex_lock(&t->lock);
     while (!t->over && cond_wait_until(&t->changed, &t->lock, until_ns))
         ;
     t->wanted = false;
     pthread_mutex_unlock(&t->lock);
-    return atomic_load(&r->role) == RAFT_LEADER ? QE_TIMEDOUT : 0;
 }

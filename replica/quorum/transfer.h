@@ -17,17 +17,15 @@ struct transfer {
     pthread_cond_t changed;
     bool wanted;               /* under `lock` */
     bool over;                 /* under `lock`: we do not lead, or it was given up */
-    uint32_t to;               /* under `lock`: the member to lead; 0: whoever is nearest to us */
     int64_t until_ns;          /* under `lock`: then it is given up */
 };
 
 void transfer_init(struct replica *r);
 void transfer_fini(struct replica *r);
 /* Makes the raft loop hand over, and returns at once. The loop sets `over`. Any thread. */
-void transfer_begin(struct replica *r, uint32_t to, int64_t until_ns);
-/* Hands over and waits for it. 0: we do not lead any more; QE_TIMEDOUT. Never on the loop or the
- * store thread. */
-int transfer_wait(struct replica *r, uint32_t to, int64_t until_ns);
+void transfer_begin(struct replica *r, int64_t until_ns);
+/* Hands over and waits for it. Never on the loop or the store thread. */
+void transfer_wait(struct replica *r, int64_t until_ns);
 bool transfer_try(struct replica *r, uint32_t to); /* raft loop: one try; whoever wants it looks who leads. False: not just now */
 void transfer_step(struct replica *r);  /* raft loop: tries, looks whether it is over */
 

@@ -574,7 +574,7 @@ void lives_stop(struct member *m)
 
     atomic_store(&r->stopping, true);
     if (raft_state(m->raft) == RAFT_LEADER)
-        transfer_begin(r, 0, clock_boottime_ns() + NS_OF(HANDOVER_MS * MS));
+        transfer_begin(r, clock_boottime_ns() + NS_OF(HANDOVER_MS * MS));
 }
 
 /* Who waits may have missed that it got the lock: it waits no more. */
