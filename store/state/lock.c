@@ -14,7 +14,6 @@
 #include <string.h>
 
 #include "store/base/failpoint.h"
-#include "store/state/lease.h"
 
 bool store_lock_name_ok(const char *name, size_t len)
 {

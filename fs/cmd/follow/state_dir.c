@@ -13,7 +13,6 @@
 #include "fs/cmd/base/path.h"
 #include "fs/cmd/follow/clone.h"
 #include "fs/cmd/follow/walk.h"
-#include "replica/tokens.h"
 #include "store/base/fds.h"
 
 /* It has DIR, and a last line with the identities of the directories above it on its file system.
