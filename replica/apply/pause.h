@@ -16,7 +16,7 @@ bool pause_after(struct replica *r, int err);
 /* Before an entry is applied: returns when the database may be written, or when the member stops.
  */
 void pause_if_asked(struct replica *r);
-/* Notes that nothing can be applied any more. False: no other machine has a database to fetch. */
+/* Notes that nothing can be applied any more, and returns true. */
 bool pause_for_damage(struct replica *r, const char *what);
 
 #endif
