@@ -77,10 +77,11 @@ int __wrap_prune_change(struct store *s, int64_t change, bool *done)
 static int apply(const struct store_op *ops, size_t n)
 {
     const struct store_op nothing = {.kind = STORE_OP_COMPACT};
+    const uint64_t acked = seq++;
     char message[32];
     struct store_command cmd = {.session = session,
-                                .seq = ++seq,
-                                .acked = seq - 1,
+                                .seq = seq,
+                                .acked = acked,
                                 .member = 1,
                                 .time_ns = p.time_ns,
                                 .pid = (int32_t)seq,
