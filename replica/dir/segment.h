@@ -16,7 +16,6 @@
 #define QFS_REPLICA_SEGMENT_H
 
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -64,7 +63,7 @@ struct segment_scan {
     uint64_t bad_at;              /* TORN, DAMAGED: where the first unsound byte range begins */
     bool ends_in_batch;           /* TORN: the file ends before that write does */
     bool is_at_end;               /* DAMAGED: nothing intact follows */
-    char detail[96];              /* DAMAGED: what was seen */
+    char detail[128];             /* DAMAGED: what was seen */
 };
 /* Reads one segment. Entries must carry cluster_id (NULL: any). 0 also for a damaged one, or one
  * with a bad sector; QE_IO, QE_NOMEM when it cannot be read for another reason. */
