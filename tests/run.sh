@@ -22,7 +22,6 @@ unset CDPATH
 for variable in "${!QFS_@}" "${!QUORUMFS@}"; do
     [[ $variable == QFS_*CACHE || $variable == QFS_*MIRROR ]] || unset "$variable"
 done
-PATH=/usr/sbin:/usr/bin:$PATH # Debian's programs, not what a version manager puts before them
 
 # examples/quickstart.sh installs what the program needs. Each list adds to those before it.
 packages_of_quick=(libcmocka-dev)
@@ -31,17 +30,17 @@ packages_of_mounts=(bats attr inotify-tools iproute2 netbase util-linux mount pr
 # Earlier releases need http-parser, lz4 and libraft 0.15.
 packages_of_ci=(libhttp-parser-dev liblz4-dev linux-libc-dev-arm64-cross linux-libc-dev-amd64-cross
     etcd-server python3-etcd3 python3-lmdb python3-yaml python3-fusepy
-    clang-format clang-tidy shellcheck shfmt black mypy pyflakes3 lintian dpkg-dev file
+    clang-format shellcheck shfmt black mypy pyflakes3 lintian dpkg-dev file
     man-db groff-base bash-completion zsh fish make patch systemd libarchive-tools cpio xz-utils
     qemu-system-x86 xfsprogs btrfs-progs prometheus nginx faketime iptables psmisc mmdebstrap
     golang-go nodejs default-jre-headless ca-certificates-java gawk mawk patchelf nftables vsftpd
     ansible-core sudo haproxy tinyproxy-bin lld ripgrep tinycdb tdb-tools gdbmtool mmdb-bin)
 if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
-    packages_of_ci+=(libfuse2 libraft-dev)
+    packages_of_ci+=(libfuse2 libraft-dev clang-tidy-22)
 else
     packages_of_ci+=(libfuse2t64 binutils-gold)
 fi
-packages_of_hunt=(clang libclang-rt-14-dev gcc-aarch64-linux-gnu libc6-dev-arm64-cross
+packages_of_hunt=(clang-22 libclang-rt-22-dev gcc-aarch64-linux-gnu libc6-dev-arm64-cross
     apache2 bind9 bind9-utils dnsmasq-base buildah podman podman-compose
     netavark aardvark-dns containerd runc containernetworking-plugins openssh-client secilc)
 
@@ -51,6 +50,8 @@ releases_of_hunt=(c1222c0e f644c60 ff3bf84 da2453e 92a5e81 d69fadb 5760ea9)
 
 root=$(cd "$(dirname "$0")/.." && pwd)
 build=$(realpath -m -- "${BUILD_DIR:-$root/build}")
+# Programs other than the toolchain are Debian's, not what a version manager puts before them.
+PATH=$build/toolchain/bin:/usr/sbin:/usr/bin:$PATH
 jobs=${JOBS:-$((3 * $(nproc)))}
 export QFS_GUEST_CACHE=${QFS_GUEST_CACHE:-$build/guest}
 export QFS_RELEASE_CACHE=${QFS_RELEASE_CACHE:-$build/releases}
@@ -103,7 +104,7 @@ build() { # build PRESET: it stops at the first warning
     if ! mkdir -p "$build/$1" || [ ! -w "$build/$1" ]; then
         die "this user cannot write to $build/$1: set BUILD_DIR to another directory"
     fi
-    BUILD_DIR=$build cmake --preset "$1" -B "$build/$1" >/dev/null
+    BUILD_DIR=$build cmake --fresh --preset "$1" -B "$build/$1" >/dev/null
     cmake --build "$build/$1" -j "$(nproc)"
 }
 

@@ -17,6 +17,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: examples/quickstart.sh packages && apt-get install -y libcmocka-dev
+      - run: echo "$PWD/build/toolchain/bin" >>"$GITHUB_PATH"
       - run: cmake --preset quick && cmake --build --preset quick
       - run: ctest --preset quick
 

@@ -10,7 +10,7 @@ install_packages() {
     mapfile -t libraries < <(sed -n '/^packages=(/,/)/p' examples/quickstart.sh |
         grep -oE 'lib[a-z0-9-]+-dev')
     libraries+=(libcmocka-dev)
-    programs+=(cmake ninja-build protobuf-c-compiler lowdown uthash-dev "$compiler")
+    programs+=(ninja-build patchelf protobuf-c-compiler lowdown uthash-dev gcc "$compiler")
     dpkg --add-architecture "$architecture"
     apt-get -qq update --error-on=any
     apt-get -qq upgrade # the portable program must contain the newest security updates
@@ -29,6 +29,8 @@ if [ "$architecture" = arm64 ]; then
         -DCPACK_DEBIAN_PACKAGE_ARCHITECTURE=arm64)
 fi
 install_packages
+fs/package/toolchain.sh build/toolchain "$architecture"
+PATH=$PWD/build/toolchain/bin:$PATH
 rm -rf $build/quorumfs[-_]* $build/debug
 configure -DQFS_PORTABLE=OFF -DQFS_STATIC=OFF
 cmake --build $build -j "$(nproc)" --target test_programs

@@ -64,6 +64,13 @@ add_security_updates() { # add_security_updates SUITE [deb|deb-src]: after open_
     apt_here update --error-on=any || die "$mirror does not give the release $1-security"
 }
 
+add_backports() { # add_backports SUITE: after open_suite
+    local mirror
+    mirror=$(main_mirror) || exit
+    echo "deb [signed-by=$apt_keyring] $mirror $1-backports main" >>sources.list
+    apt_here update --error-on=any || die "$mirror does not give the release $1-backports"
+}
+
 unpack() { # unpack PACKAGE...: into files/
     local package
     apt_here download "$@"

@@ -62,7 +62,7 @@ step_build_arm64() {
 
 step_sources() {
     chroot_check_out "$work/amd64"
-    chroot_run "$work/amd64" cmake --build build/release --target sources
+    chroot_run "$work/amd64" build/toolchain/bin/cmake --build build/release --target sources
     cp "$work/amd64/source/build/release/quorumfs-$version-sources.tar" "$dist"
 }
 

@@ -28,6 +28,8 @@ refused() {
     rm -rf "$tmp/pc"
 }
 
+printf '#!/bin/sh\nexec gcc -U__GNUC__ -D__GNUC__=15 "$@"\n' | install /dev/stdin "$tmp/gcc-15"
+refused 'needs GCC 16' 'is 15.' quickstart.sh -- -DCMAKE_C_COMPILER="$tmp/gcc-15"
 fake fuse3 3.10.5
 refused 'fuse3 from 3.14' 'found 3.10.5' libfuse3-dev
 # Neither the system's libraft nor an unpacked one is taken if it is untested.

@@ -30,6 +30,8 @@ fetch_libraries() {
 mkdir -p "$folder"
 cd "$folder"
 [ -e fetched ] || fetch_libraries
+"$root/fs/package/toolchain.sh" toolchain arm64
+PATH=$folder/toolchain/bin:$PATH
 files=$folder/files
 export PKG_CONFIG_SYSROOT_DIR=$files
 export PKG_CONFIG_LIBDIR=$files/usr/lib/aarch64-linux-gnu/pkgconfig:$files/usr/share/pkgconfig

@@ -17,12 +17,12 @@ if [ "${QFS_LONG:-0}" = 1 ]; then
     files_at_once=1 options=(--extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes=20000})
 fi
 options+=(--quiet --config-file="$here/../../.clang-tidy")
-flags=(-std=c11 -I"$here/tidy" -I. "$@")
+flags=(-std=c23 -I"$here/tidy" -I. "$@")
 
 # check FILE...: clang-tidy follows calls into headers, whose faults are not the files'.
 check() {
     local said file faulty=0
-    said=$(clang-tidy "${options[@]}" "$@" -- "${flags[@]}" 2>&1) || faulty=1
+    said=$(clang-tidy-22 "${options[@]}" "$@" -- "${flags[@]}" 2>&1) || faulty=1
     for file; do ! grep -q "/$file:[0-9:]* warning: " <<<"$said" || faulty=1; done
     ((faulty == 0)) || { echo "$said"; return 1; }
 }

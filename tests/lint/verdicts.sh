@@ -16,10 +16,12 @@ for script in examples/quickstart fs/package/libraft \
     tests/{etcd/newer,guest/kernel,guest/root,lib/{release,unpacked,userland},services/container}; do
     install -D /bin/true "$script.sh"
 done
+mkdir -p build/toolchain/bin
+ln -st build/toolchain/bin "$(command -v cmake)" "$(command -v ctest)"
 echo 'why_no_mounts() { :; }; dpkg-query() { echo installed; }' >tests/lib/machine.bash
 
 cat >CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.21)
+cmake_minimum_required(VERSION 4.4)
 project(verdicts NONE)
 enable_testing()
 function(add_tests label)

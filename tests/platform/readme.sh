@@ -4,6 +4,7 @@
 set -euo pipefail
 trap 'echo "readme.sh: line $LINENO has failed: $BASH_COMMAND" >&2' ERR
 [ "$PWD" = /source ]
+PATH=$PWD/build/toolchain/bin:$PATH
 suite=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
 
 apt_settings() { find /etc/apt/{sources.list,preferences}* -type f -exec sha256sum {} + | sort; }
