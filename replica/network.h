@@ -4,7 +4,6 @@
 #define QFS_REPLICA_NETWORK_H
 
 #include <raft.h>
-#include <stdbool.h>
 
 #include "store/base/buf.h"
 

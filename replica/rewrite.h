@@ -18,7 +18,6 @@
 #define QFS_REPLICA_REWRITE_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct replica;

@@ -3,8 +3,6 @@
 #ifndef QFS_STORE_ASIDE_H
 #define QFS_STORE_ASIDE_H
 
-#include <stdbool.h>
-
 #include "store/base/buf.h"
 
 #define STORE_ASIDE "diverged-"

@@ -6,7 +6,6 @@
 #define QFS_STORE_AUTHOR_H
 
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

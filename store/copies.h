@@ -3,7 +3,6 @@
 #ifndef QFS_STORE_COPIES_H
 #define QFS_STORE_COPIES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "store/base/buf.h"

@@ -2,8 +2,6 @@
 #ifndef QFS_STORE_DAMAGE_H
 #define QFS_STORE_DAMAGE_H
 
-#include <stdbool.h>
-
 struct store;
 
 /* What has been found in the database that is open now. Any thread. */

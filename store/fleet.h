@@ -33,7 +33,6 @@
 #ifndef QFS_STORE_FLEET_H
 #define QFS_STORE_FLEET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "store/base/buf.h"

@@ -3,7 +3,6 @@
 #ifndef QFS_STORE_HISTORY_H
 #define QFS_STORE_HISTORY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "store/base/buf.h"

@@ -2,7 +2,6 @@
 #ifndef QFS_STORE_OPEN_H
 #define QFS_STORE_OPEN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "store/base/buf.h"

@@ -8,8 +8,6 @@
 #ifndef QFS_STORE_SNAPSHOT_H
 #define QFS_STORE_SNAPSHOT_H
 
-#include <stdbool.h>
-
 struct store_reader;
 
 /* Snapshots do not nest: a second begin continues the open one, and the first end closes it. */

@@ -5,7 +5,6 @@
 #ifndef QFS_FS_ACCOUNTS_H
 #define QFS_FS_ACCOUNTS_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 enum { ACCOUNTS_NAME_SIZE = 256 };

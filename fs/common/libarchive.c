@@ -1,7 +1,6 @@
 #include "fs/common/libarchive.h"
 
 #include <dlfcn.h>
-#include <stdbool.h>
 
 #include "store/base/err.h"
 

@@ -58,7 +58,7 @@
     X(archive_write_set_format_ustar) \
     X(archive_write_set_options)
 
-#define LIBARCHIVE_POINTER(name) __typeof__(name) *(name);
+#define LIBARCHIVE_POINTER(name) typeof(name) *(name);
 
 /* Its functions, once libarchive_load has succeeded. */
 extern struct libarchive {

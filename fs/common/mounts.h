@@ -3,7 +3,6 @@
 #ifndef QFS_FS_MOUNTS_H
 #define QFS_FS_MOUNTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define MOUNTS_OUR_TYPE "fuse.quorumfs"

@@ -16,7 +16,6 @@
 #define QFS_REPLICA_COPY_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -3,7 +3,6 @@
 #define QFS_REPLICA_DISK_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,6 @@
 #ifndef QFS_REPLICA_FETCH_H
 #define QFS_REPLICA_FETCH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replica/net/peer.pb-c.h"

@@ -16,7 +16,6 @@
 
 #include <raft.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -7,8 +7,6 @@
 #ifndef QFS_REPLICA_PAUSE_H
 #define QFS_REPLICA_PAUSE_H
 
-#include <stdbool.h>
-
 struct replica;
 
 /* Whether to repeat a write to the database that ended with `err`. It has changed nothing. */

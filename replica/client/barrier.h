@@ -4,7 +4,6 @@
 #ifndef QFS_REPLICA_BARRIER_H
 #define QFS_REPLICA_BARRIER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replica/net/peer.pb-c.h"

@@ -4,7 +4,6 @@
 #define QFS_REPLICA_INO_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replica/common/request.h"

@@ -21,7 +21,6 @@
 #ifndef QFS_REPLICA_LESSOR_H
 #define QFS_REPLICA_LESSOR_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

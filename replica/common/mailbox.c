@@ -2,7 +2,7 @@
 #include "replica/member.h"
 
 /* Of this thread: whether what it submits waits for replica_release, and whether anything does. */
-static _Thread_local struct {
+static thread_local struct {
     bool held, wanted;
 } hold;
 

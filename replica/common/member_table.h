@@ -7,7 +7,6 @@
 #define QFS_REPLICA_MEMBER_TABLE_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

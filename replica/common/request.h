@@ -6,8 +6,6 @@
 #ifndef QFS_REPLICA_REQUEST_H
 #define QFS_REPLICA_REQUEST_H
 
-#include <stdbool.h>
-
 #include "replica/replica.h"
 
 struct request_list { /* in order; {0} is empty. A copy stands for the same list, so only one of the two may be used */

@@ -11,7 +11,6 @@
 #define QFS_REPLICA_STEADY_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

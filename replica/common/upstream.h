@@ -9,7 +9,6 @@
 #ifndef QFS_REPLICA_UPSTREAM_H
 #define QFS_REPLICA_UPSTREAM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -28,7 +28,6 @@
 #ifndef QFS_REPLICA_DIR_H
 #define QFS_REPLICA_DIR_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replica/replica.h"

@@ -13,8 +13,8 @@
 
 /* libraft's encoding has the format, the count, and then id, address and role of each server. */
 enum { CONFIGURATION_FORMAT = 1, CONFIGURATION_HEAD = 1 + 8 };
-_Static_assert((int)SEGMENT_COMMAND == RAFT_COMMAND && (int)SEGMENT_CHANGE == RAFT_CHANGE,
-               "the files have libraft's types");
+static_assert((int)SEGMENT_COMMAND == RAFT_COMMAND && (int)SEGMENT_CHANGE == RAFT_CHANGE,
+              "the files have libraft's types");
 
 struct request {
     struct writer_job job;

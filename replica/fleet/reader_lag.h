@@ -8,7 +8,6 @@
 #ifndef QFS_REPLICA_READER_LAG_H
 #define QFS_REPLICA_READER_LAG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replica/quorum/lag.h"

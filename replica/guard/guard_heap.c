@@ -7,7 +7,7 @@
 #include "replica/guard/guard_internal.h"
 
 static struct raft_heap inner_heap, checked_heap; /* constant after install_heap */
-static _Thread_local jmp_buf *running_step;
+static thread_local jmp_buf *running_step;
 
 static void *checked(void *memory, size_t size)
 {

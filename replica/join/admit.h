@@ -5,7 +5,6 @@
 #define QFS_REPLICA_ADMIT_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replica/net/peer.h"

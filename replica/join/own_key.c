@@ -28,7 +28,7 @@ static unsigned parse_needed(const struct buf *text, unsigned n_chain)
     const size_t at = strlen(NEEDED_LINE);
     unsigned n = 0;
 
-    _Static_assert(KEYS_CHAIN_MAX < 10, "the number has one digit");
+    static_assert(KEYS_CHAIN_MAX < 10, "the number has one digit");
     if (text->len > at && !memcmp(text->data, NEEDED_LINE, at))
         n = (unsigned)(text->data[at] - '0');
     return n > 0 && n < n_chain ? n : n_chain;

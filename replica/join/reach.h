@@ -2,7 +2,6 @@
 #ifndef QFS_REPLICA_REACH_H
 #define QFS_REPLICA_REACH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct replica;

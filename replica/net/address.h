@@ -2,7 +2,6 @@
 #ifndef QFS_REPLICA_ADDRESS_H
 #define QFS_REPLICA_ADDRESS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/socket.h>
 

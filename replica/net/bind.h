@@ -2,7 +2,6 @@
 #ifndef QFS_REPLICA_BIND_H
 #define QFS_REPLICA_BIND_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "store/base/buf.h"

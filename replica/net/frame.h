@@ -13,7 +13,6 @@
 #ifndef QFS_REPLICA_FRAME_H
 #define QFS_REPLICA_FRAME_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uv.h>

@@ -2,8 +2,6 @@
 #ifndef QFS_REPLICA_MESSAGE_H
 #define QFS_REPLICA_MESSAGE_H
 
-#include <stdbool.h>
-
 #include "replica/net/peer.pb-c.h"
 
 /* A message for peer_send and the like, as MESSAGE(COPY_END, copy_end, &end). */

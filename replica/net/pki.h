@@ -11,7 +11,6 @@
 #ifndef QFS_REPLICA_PKI_H
 #define QFS_REPLICA_PKI_H
 
-#include <stdbool.h>
 #include <time.h>
 
 #include "replica/dir/keys.h"

@@ -5,7 +5,6 @@
 #ifndef QFS_REPLICA_RIVAL_H
 #define QFS_REPLICA_RIVAL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replica/net/peer.pb-c.h"

@@ -3,8 +3,6 @@
 #ifndef QFS_REPLICA_TLS_H
 #define QFS_REPLICA_TLS_H
 
-#include <stdbool.h>
-
 #include "replica/net/address.h"
 #include "replica/net/pki.h"
 #include "replica/net/trust.h"

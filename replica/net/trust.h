@@ -14,7 +14,6 @@
 #ifndef QFS_REPLICA_TRUST_H
 #define QFS_REPLICA_TRUST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

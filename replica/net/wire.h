@@ -4,7 +4,6 @@
 #ifndef QFS_REPLICA_WIRE_H
 #define QFS_REPLICA_WIRE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uv.h>

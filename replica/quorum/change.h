@@ -25,7 +25,6 @@
 #define QFS_REPLICA_CHANGE_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replica/guard/guard.h"

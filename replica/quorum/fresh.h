@@ -34,7 +34,6 @@
 #define QFS_REPLICA_FRESH_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replica/guard/guard.h"

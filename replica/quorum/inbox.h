@@ -13,7 +13,6 @@
 #ifndef QFS_REPLICA_INBOX_H
 #define QFS_REPLICA_INBOX_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uthash.h>

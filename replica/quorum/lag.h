@@ -4,7 +4,6 @@
 #ifndef QFS_REPLICA_LAG_H
 #define QFS_REPLICA_LAG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

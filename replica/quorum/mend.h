@@ -13,7 +13,6 @@
 #ifndef QFS_REPLICA_MEND_H
 #define QFS_REPLICA_MEND_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct replica;

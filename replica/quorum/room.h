@@ -7,7 +7,6 @@
 #define QFS_REPLICA_ROOM_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replica/apply/disk.h"

@@ -28,7 +28,6 @@
 #ifndef QFS_REPLICA_ROUNDS_H
 #define QFS_REPLICA_ROUNDS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replica/guard/guard.h"

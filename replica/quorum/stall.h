@@ -7,7 +7,6 @@
 #ifndef QFS_REPLICA_STALL_H
 #define QFS_REPLICA_STALL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct replica;

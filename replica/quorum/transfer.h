@@ -7,7 +7,6 @@
 #define QFS_REPLICA_TRANSFER_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replica/replica.h"

@@ -6,7 +6,6 @@
 #ifndef QFS_REPLICA_RELAY_H
 #define QFS_REPLICA_RELAY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

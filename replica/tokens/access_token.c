@@ -21,7 +21,7 @@ enum {
                 STORE_MEMBERS_MAX * (MEMBER_HEAD + STORE_ADDRESS_MAX) + 4,
 };
 
-_Static_assert((int)TOKEN_SECRET_SIZE == (int)KEYS_SECRET_SIZE, "keys_of_secret takes it");
+static_assert((int)TOKEN_SECRET_SIZE == (int)KEYS_SECRET_SIZE, "keys_of_secret takes it");
 
 /* ---- Writing ---- */
 

@@ -12,7 +12,6 @@
 #ifndef QFS_REPLICA_TOKENS_LIFE_H
 #define QFS_REPLICA_TOKENS_LIFE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum follower_life { FOLLOWER_STARTING, FOLLOWER_RUNNING, FOLLOWER_DEPARTED, FOLLOWER_LOST };

@@ -3,7 +3,6 @@
 #ifndef QFS_REPLICA_TOKENS_LISTING_H
 #define QFS_REPLICA_TOKENS_LISTING_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
 #define QFS_BASE_CLOCK_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct clock_source {

@@ -12,7 +12,7 @@ void invariant_failed(const char *condition, const char *function)
     abort();
 }
 
-static _Thread_local char crypto_cause[QFS_CRYPTO_TEXT];
+static thread_local char crypto_cause[QFS_CRYPTO_TEXT];
 
 int qfs_crypto_error(const char *cause)
 {

@@ -10,7 +10,6 @@
 #ifndef QFS_BASE_FAILPOINT_H
 #define QFS_BASE_FAILPOINT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #ifdef QFS_FAILPOINTS

@@ -2,7 +2,6 @@
 #ifndef QFS_BASE_FDS_H
 #define QFS_BASE_FDS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* With the number of a descriptor behind it: a path that leads to what is open, wherever that has

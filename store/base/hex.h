@@ -2,7 +2,6 @@
 #ifndef QFS_BASE_HEX_H
 #define QFS_BASE_HEX_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define HEX_SIZE(n) (2 * (n) + 1) /* the text of n bytes, with its NUL */

@@ -2,8 +2,6 @@
 #ifndef QFS_STORE_BASE_LOG_COPY_H
 #define QFS_STORE_BASE_LOG_COPY_H
 
-#include <stdbool.h>
-
 #define LOG_COPY_NAME "quorumfs-log-copy"
 
 /* Creates the memfd LOG_COPY_NAME, which another process can open in /proc. False: see errno. */

@@ -2,7 +2,6 @@
 #ifndef QFS_BASE_PATHS_H
 #define QFS_BASE_PATHS_H
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

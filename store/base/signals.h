@@ -3,7 +3,6 @@
 #define QFS_BASE_SIGNALS_H
 
 #include <signal.h>
-#include <stdbool.h>
 
 static inline sigset_t stop_signals(void)
 {

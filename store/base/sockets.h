@@ -2,7 +2,6 @@
 #ifndef QFS_BASE_SOCKETS_H
 #define QFS_BASE_SOCKETS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 

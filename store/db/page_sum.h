@@ -12,7 +12,6 @@
 #ifndef QFS_STORE_PAGE_SUM_H
 #define QFS_STORE_PAGE_SUM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

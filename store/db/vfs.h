@@ -5,7 +5,6 @@
 #define QFS_STORE_VFS_H
 
 #include <sqlite3.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The name of the VFS for a database that only this process uses. */

@@ -228,7 +228,7 @@ int store_initial_cluster_id(struct store_initial *initial, const char *token)
         XXH128_canonical_t id;
 
         XXH128_canonicalFromHash(&id, XXH3_128bits(text.data, text.len));
-        _Static_assert(sizeof id.digest == STORE_CLUSTER_ID_SIZE, "the hash is the id");
+        static_assert(sizeof id.digest == STORE_CLUSTER_ID_SIZE, "the hash is the id");
         memcpy(initial->cluster_id, id.digest, sizeof id.digest);
     }
     buf_fini(&text);

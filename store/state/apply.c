@@ -63,7 +63,7 @@ static const struct op_def ops[] = {
     [STORE_OP_FLEET] = {op_fleet, STORE_OP_ALONE},
     [STORE_OP_ALLOWANCE] = {op_refused, STORE_OP_ALONE}, /* allowance_take has the leader's */
 };
-_Static_assert(sizeof ops / sizeof *ops == STORE_OP_N, "each kind of operation has a row");
+static_assert(sizeof ops / sizeof *ops == STORE_OP_N, "each kind of operation has a row");
 
 unsigned store_op_traits(enum store_op_kind kind)
 {

@@ -404,7 +404,7 @@ int locks_let_pass(struct store *s, struct txn *t)
     sqlite3_stmt *q = NULL;
     int rc = sqlite3_prepare_v2(s->conn.db, sql, -1, &q, NULL), err = rc ? conn_error(&s->conn, rc) : things_from(s, q, &list);
 
-    _Static_assert(STORE_LOCK_RANGE == 3, "the class in `sql`");
+    static_assert(STORE_LOCK_RANGE == 3, "the class in `sql`");
     sqlite3_finalize(q);
     lock_forget(s); /* what is kept has the old rule */
     for (size_t i = 0; !err && i < list.n; i++) {

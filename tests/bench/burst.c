@@ -57,7 +57,7 @@ static void stage(const char *txn, int round)
 /* Waits for events, and returns how many have come. */
 static int read_events(void)
 {
-    static _Alignas(struct inotify_event) char events[1 << 16];
+    static alignas(struct inotify_event) char events[1 << 16];
     struct pollfd readable = {.fd = inotify, .events = POLLIN};
     ssize_t len;
     int n = 0;

@@ -2,7 +2,6 @@
 #ifndef TESTS_BENCH_MEASURE_H
 #define TESTS_BENCH_MEASURE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { PER_OCTAVE = 64, BUCKETS = PER_OCTAVE * 40, VALUE_BYTES = 256, WARM_UP_MS = 200 };

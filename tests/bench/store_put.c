@@ -107,7 +107,7 @@ static void maintain(struct kit *k)
 
 static void puts_of(struct kit *k, int files, int puts, int batch)
 {
-    static _Alignas(uint64_t) char value[VALUE];
+    static alignas(uint64_t) char value[VALUE];
     static struct store_edit edits[256][2];
     struct store_op ops[256];
     struct clocks from = now();

@@ -17,7 +17,7 @@ struct trio {
     bool open; /* before the start: they speak in the clear */
 };
 
-_Noreturn void trio_die(const char *what, const char *why);
+[[noreturn]] void trio_die(const char *what, const char *why);
 void trio_start(struct trio *t, const char *dir); /* DIR must not exist; it is left behind */
 void trio_stop(struct trio *t);
 

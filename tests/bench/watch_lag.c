@@ -8,7 +8,6 @@
 #include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,7 +35,7 @@ static int64_t now_ns(void)
 
 static void *watch(void *arg)
 {
-    static _Alignas(struct inotify_event) char buf[1 << 20];
+    static alignas(struct inotify_event) char buf[1 << 20];
     struct pollfd p = {.fd = watch_fd, .events = POLLIN};
 
     (void)arg;

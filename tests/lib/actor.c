@@ -29,7 +29,6 @@
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -178,7 +177,7 @@ static int do_end(int fd)
 
 static int do_list(int fd)
 {
-    _Alignas(struct dirent64) char entries[1024];
+    alignas(struct dirent64) char entries[1024];
     ssize_t len;
     int n = 0;
 

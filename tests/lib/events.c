@@ -82,7 +82,7 @@ static void record(struct recorder *r, const struct inotify_event *e)
 
 static int drain(struct recorder *r, int fd)
 {
-    _Alignas(struct inotify_event) char buf[1 << 16];
+    alignas(struct inotify_event) char buf[1 << 16];
     ssize_t n;
 
     while ((n = read(fd, buf, sizeof buf)) > 0) {

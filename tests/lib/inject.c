@@ -1,7 +1,6 @@
 /* inject WORD...: makes a change of the tree as if another member had made it (fs/mount/inotify/replay_inject.c has the words), through the socket that
  * QUORUMFS_TEST_INJECT names, and prints its revision. Without words: a change for each line of stdin, one after the other, or, with -w, with
  * several under way at once; prints how many. Exit status 1: one was refused, and stderr says why. */
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,6 @@
  * it is a stranger even to a new file of its caller. The exit status is 0 if the command succeeds.
  */
 #include <err.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>

@@ -2,7 +2,6 @@
 #ifndef QFS_TESTS_TIER_H
 #define QFS_TESTS_TIER_H
 
-#include <stdbool.h>
 #include <stdlib.h>
 
 /* Whether this is the hunt. Only the hunt may limit a time or a rate. */

@@ -18,7 +18,6 @@
  *
  * NAME, FROM, TO are 0 to 7, VALUE is above 1 for contents. Lines that begin with # are passed over. */
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

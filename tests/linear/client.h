@@ -4,7 +4,6 @@
 #define QFS_TEST_CLIENT_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <sys/types.h>
@@ -29,7 +28,7 @@ uint64_t client_now_ns(void);
 int client_new_value(struct client *c);
 /* Up to twice `ms`. */
 void client_pause(struct client *c, int ms);
-void client_fault(const struct client *c, const char *what, const char *path) __attribute__((noreturn));
+[[noreturn]] void client_fault(const struct client *c, const char *what, const char *path);
 /* Waits until the tree is there (again). */
 void client_find_tree(struct client *c);
 /* After an error of a call that changes something: was it done? An error that nobody may get is a fault. */

@@ -20,7 +20,6 @@
  * What was read by one whose outcome is not known counts when it took effect. Lines that begin with # are passed over. */
 #include <inttypes.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -19,8 +19,8 @@ fs/common/settings/opts.c: static const char *names[N_ROWS + 1];
 these threads may outlive their mount
 fs/mount/tree/splice.c: static atomic_int n_threads;
 a thread serves one mount
-fs/mount/host/kernel.c: static _Thread_local bool is_loop;
-fs/mount/host/proc.c: static _Thread_local struct caller {
+fs/mount/host/kernel.c: static thread_local bool is_loop;
+fs/mount/host/proc.c: static thread_local struct caller {
 what the kernel tells of processes is the same for all mounts
 fs/mount/host/proc.c: static _Atomic pid_t guesses[256];
 fs/mount/host/proc_kept.c: static struct kept {

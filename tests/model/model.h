@@ -3,7 +3,6 @@
 #ifndef QFS_TESTS_MODEL_H
 #define QFS_TESTS_MODEL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

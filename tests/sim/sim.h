@@ -6,7 +6,6 @@
 #define QFS_TESTS_SIM_H
 
 #include <raft.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replica/guard/guard.h"
@@ -91,7 +90,7 @@ void world_run(uint64_t us);       /* the events of that much time */
 bool world_step(void);             /* runs one event; false: there is none */
 void world_log(const struct member *m, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Something that must never be: prints it with the seed and ends the process. */
-_Noreturn void world_fail(const struct member *m, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+[[noreturn]] void world_fail(const struct member *m, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 /* ---- Disk: disk.c -------------------------------------------------------------------------------------------------------- */
 

@@ -21,7 +21,7 @@ enum { CHILD_HELD_MAX = 2, CHILD_SURVIVES = -1 };
 /* Fails with status 127 if c->run is no program. */
 int child_check(struct client *c);
 /* Replaces this process, or ends it with status 126 or 127. */
-_Noreturn void child_exec(char *const argv[]);
+[[noreturn]] void child_exec(char *const argv[]);
 /* What a shell makes of a status of waitpid(2). */
 int child_exit_status(int status);
 

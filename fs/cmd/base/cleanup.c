@@ -12,7 +12,7 @@ static const char *volatile noted[CLEANUP_KINDS];
 
 void cleanup_files_in(int fd)
 {
-    _Alignas(struct dirent64) char entries[4096];
+    alignas(struct dirent64) char entries[4096];
     ssize_t n;
 
     while ((n = getdents64(fd, entries, sizeof entries)) > 0)

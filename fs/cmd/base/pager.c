@@ -56,7 +56,7 @@ static int run_shell(const char *script, int input)
     _exit(EXIT_CANNOT_RUN);
 }
 
-__attribute__((noreturn)) static void page(const char *pager, int input, pid_t command)
+[[noreturn]] static void page(const char *pager, int input, pid_t command)
 {
     int status;
 

@@ -3,7 +3,6 @@
 #ifndef QFS_FS_CMD_BASE_SHOW_H
 #define QFS_FS_CMD_BASE_SHOW_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -5,7 +5,6 @@
 #define QFS_FS_CMD_BASE_WATCHDOG_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct watchdog {

@@ -16,7 +16,7 @@ int daemon_start(struct daemon *d, struct buf *why);
  * service manager that waits for it. */
 void daemon_ready(struct daemon *d);
 /* The mount has failed: reports the sentence and the status, and exits. */
-_Noreturn void daemon_fail(struct daemon *d, int status, struct buf *why);
+[[noreturn]] void daemon_fail(struct daemon *d, int status, struct buf *why);
 
 /* Closes all descriptors but 0, 1 and 2, since what a shell has left open must not stay open as
  * long as the mount. Opens these three if they are missing, so that no file of ours gets their

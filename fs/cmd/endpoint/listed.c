@@ -10,9 +10,9 @@
 
 enum { BATCH_BYTES = 16 << 20, BATCH_SCOPES = 16384, BATCH_PATH_BYTES = 1 << 20 };
 
-_Static_assert((int)REVISION_CONTENTS == (int)QFR__LIST__DETAIL__CONTENTS &&
-                   (int)REVISION_TO_HURRY == (int)QFR__LIST__PURPOSE__HURRIED,
-               "a query is sent with its own numbers");
+static_assert((int)REVISION_CONTENTS == (int)QFR__LIST__DETAIL__CONTENTS &&
+                  (int)REVISION_TO_HURRY == (int)QFR__LIST__PURPOSE__HURRIED,
+              "a query is sent with its own numbers");
 
 struct listed {
     struct client *c;

@@ -4,7 +4,6 @@
 #ifndef QFS_FS_CMD_ENDPOINT_SIDE_H
 #define QFS_FS_CMD_ENDPOINT_SIDE_H
 
-#include <stdbool.h>
 #include <sys/stat.h>
 
 #include "replica/tokens.h"

@@ -3,8 +3,6 @@
 #ifndef QFS_FS_CMD_FOLLOW_HANGUP_H
 #define QFS_FS_CMD_FOLLOW_HANGUP_H
 
-#include <stdbool.h>
-
 void hangup_catch(void);
 /* These do nothing without hangup_catch. */
 void hangup_block(bool blocks);

@@ -2,7 +2,6 @@
 #ifndef QFS_FS_CMD_FOLLOW_STATE_DIR_H
 #define QFS_FS_CMD_FOLLOW_STATE_DIR_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "fs/cmd/base/client.h"

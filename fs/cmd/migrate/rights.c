@@ -73,7 +73,7 @@ bool rights_is_among(char *const *names, size_t n, const char *name)
 /* Both kinds of message begin with the name. */
 const void *rights_find(const struct image_list *stored, const char *name)
 {
-    _Static_assert(
+    static_assert(
         offsetof(Etcdserverpb__StoredUser, name) == offsetof(Etcdserverpb__StoredRole, name), "");
     for (size_t i = 0; i < stored->n; i++)
         if (!strcmp(((const Etcdserverpb__StoredUser *)stored->all[i])->name, name))

@@ -75,7 +75,7 @@ static void check_once(struct checker *k)
 }
 
 /* Signals are meant for COMMAND, which may survive them. */
-static _Noreturn void repeat_checks(struct checker *k, int keeper)
+[[noreturn]] static void repeat_checks(struct checker *k, int keeper)
 {
     const int null = open("/dev/null", O_RDWR);
     sigset_t all;

@@ -3,8 +3,6 @@
 #ifndef QFS_FS_CMD_STOP_STOP_WAITING_H
 #define QFS_FS_CMD_STOP_STOP_WAITING_H
 
-#include <stdbool.h>
-
 /* Ends the process that keeps the mount with this "MAJOR:MINOR", which leaves the mount dead.
  * False: the mount does not wait, or its daemon has come meanwhile. */
 bool stop_waiting_mount(const char *device);

@@ -2,8 +2,6 @@
 #ifndef QFS_FS_MAJORITY_H
 #define QFS_FS_MAJORITY_H
 
-#include <stdbool.h>
-
 #include "replica/replica.h"
 
 /* Whether too few voters answer. If so, appends a sentence that names the others. `self`: the id of

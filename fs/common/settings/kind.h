@@ -3,8 +3,6 @@
 #ifndef QFS_FS_KIND_H
 #define QFS_FS_KIND_H
 
-#include <stdbool.h>
-
 const char *kind_text(unsigned kind);
 /* False: the text names no kind. */
 bool kind_parse(const char *text, unsigned *kind);

@@ -6,7 +6,6 @@
 #ifndef QFS_FS_OPTS_H
 #define QFS_FS_OPTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "store/base/buf.h"

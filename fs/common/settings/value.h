@@ -5,7 +5,6 @@
 #ifndef QFS_FS_VALUE_H
 #define QFS_FS_VALUE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "store/store.h"

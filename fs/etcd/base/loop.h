@@ -5,7 +5,6 @@
 #ifndef QFS_FS_ETCD_BASE_LOOP_H
 #define QFS_FS_ETCD_BASE_LOOP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

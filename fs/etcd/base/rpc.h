@@ -7,7 +7,6 @@
 #ifndef QFS_FS_ETCD_BASE_RPC_H
 #define QFS_FS_ETCD_BASE_RPC_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "fs/etcd/etcd.pb-c.h"

@@ -2,7 +2,6 @@
 #ifndef QFS_FS_ETCD_BASE_VARINT_H
 #define QFS_FS_ETCD_BASE_VARINT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

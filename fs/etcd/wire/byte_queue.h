@@ -3,8 +3,6 @@
 #ifndef QFS_FS_ETCD_WIRE_BYTE_QUEUE_H
 #define QFS_FS_ETCD_WIRE_BYTE_QUEUE_H
 
-#include <stdbool.h>
-
 #include "store/base/buf.h"
 
 struct byte_queue {

@@ -3,8 +3,6 @@
 #ifndef QFS_FS_ETCD_WIRE_JSON_H
 #define QFS_FS_ETCD_WIRE_JSON_H
 
-#include <stdbool.h>
-
 #include "fs/etcd/etcd.pb-c.h"
 #include "store/base/buf.h"
 

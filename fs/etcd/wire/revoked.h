@@ -6,7 +6,6 @@
 #define QFS_FS_ETCD_WIRE_REVOKED_H
 
 #include <openssl/ssl.h>
-#include <stdbool.h>
 
 #include "store/base/buf.h"
 

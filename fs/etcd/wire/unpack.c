@@ -12,7 +12,7 @@ enum { BLOCK_MIN = 256, BLOCK_MAX = 256 << 10, ALIGNMENT = 8, FIELD_NUMBER_MAX =
 struct arena_block {
     struct arena_block *next;
     size_t used, size;
-    _Alignas(ALIGNMENT) uint8_t room[];
+    alignas(ALIGNMENT) uint8_t room[];
 };
 
 static void *arena_alloc(void *data, size_t size)

@@ -4,8 +4,6 @@
 #ifndef QFS_FS_ETCD_WIRE_UNPACK_H
 #define QFS_FS_ETCD_WIRE_UNPACK_H
 
-#include <stdbool.h>
-
 #include "fs/etcd/etcd.pb-c.h"
 
 enum {

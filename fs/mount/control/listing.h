@@ -21,7 +21,7 @@ struct listing {
     struct fs *fs;
     uid_t uid;        /* of the process that opened the directory */
 };
-_Static_assert(offsetof(struct listing, opened) == 0, "fi->fh points to both");
+static_assert(offsetof(struct listing, opened) == 0, "fi->fh points to both");
 
 /* Adds a name. 0 or QE_NOMEM. */
 int listing_add(struct listing *l, const void *name, size_t len, fuse_ino_t node, mode_t type);

@@ -15,7 +15,6 @@
 #ifndef QFS_FS_CONTROL_TOLD_H
 #define QFS_FS_CONTROL_TOLD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

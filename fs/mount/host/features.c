@@ -16,7 +16,7 @@
  * chooses a warning. No answer may depend on a version, since vendors port single changes back. */
 enum { MINOR_SPLICES_PAGES = 39 /* Linux 6.6 */ };
 enum { FIRST_WARNING = 2 }; /* control/status.c sets the warnings before it */
-_Static_assert(FIRST_WARNING + LACKS_N == REPLICA_OWNER_WARNINGS, "each lack has its warning");
+static_assert(FIRST_WARNING + LACKS_N == REPLICA_OWNER_WARNINGS, "each lack has its warning");
 
 void features_lack(struct fs *fs, enum lack lack)
 {

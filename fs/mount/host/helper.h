@@ -12,7 +12,6 @@
 #define QFS_FS_HELPER_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 
@@ -41,7 +40,7 @@ struct helpers {
 /* Forks the supervisor, which keeps the descriptor `keep` for its helpers. `keep` belongs to `h` from now on, and `word` is
  * borrowed. There must be no other thread yet. 0, or QE_IO with a sentence. */
 int helpers_fork(struct helpers *h, const struct helper_kind kinds[HELPER_N], int keep, const char *word, struct buf *why);
-_Noreturn void helpers_supervise(const struct helper_kind kinds[HELPER_N], int control, int kept); /* the life of a supervisor */
+[[noreturn]] void helpers_supervise(const struct helper_kind kinds[HELPER_N], int control, int kept); /* the life of a supervisor */
 /* Asks for a helper. `sock` gets our end of a SOCK_SEQPACKET. QE_AGAIN: there is no descriptor, memory or supervisor
  * now; QE_IO: no more helpers are wanted. Any thread. */
 int helpers_hire(struct helpers *h, enum helper kind, int *sock);

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-static _Thread_local bool is_loop;
+static thread_local bool is_loop;
 
 void kernel_loop_begins(void)
 {

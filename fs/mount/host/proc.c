@@ -25,7 +25,7 @@ struct ancestors {
 
 /* The thread whose request is being served. It is compared with each open file of an inode, and
  * there may be thousands of these. */
-static _Thread_local struct caller {
+static thread_local struct caller {
     pid_t tid; /* 0: no request is being served */
     bool has_session, has_tgid;
     pid_t session;

@@ -4,7 +4,6 @@
 #ifndef QFS_FS_PROC_PAGES_H
 #define QFS_FS_PROC_PAGES_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 enum proc_mapping { PROC_MAPS_NOTHING, PROC_MAPS_TO_READ, PROC_MAPS_TO_WRITE, PROC_MAPS_UNKNOWN };

@@ -3,7 +3,6 @@
 #ifndef QFS_FS_PROC_TABLE_H
 #define QFS_FS_PROC_TABLE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

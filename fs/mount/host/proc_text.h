@@ -2,7 +2,6 @@
 #ifndef QFS_FS_PROC_TEXT_H
 #define QFS_FS_PROC_TEXT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <sys/types.h>

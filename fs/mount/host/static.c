@@ -6,7 +6,6 @@
 #include <nss.h>
 #include <pwd.h>
 #include <spawn.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,13 +19,13 @@
 
 enum { GETENT_NOT_FOUND = 2, USER_BYTES = 16384, GROUP_BYTES = 16 << 20 };
 
-__typeof__(getpwuid_r) __wrap_getpwuid_r, __real_getpwuid_r;
-__typeof__(getpwnam_r) __wrap_getpwnam_r, __real_getpwnam_r;
-__typeof__(getgrnam_r) __wrap_getgrnam_r, __real_getgrnam_r;
-__typeof__(getgrouplist) __wrap_getgrouplist, __real_getgrouplist;
-__typeof__(getpwuid) __wrap_getpwuid;
-__typeof__(getpwnam) __wrap_getpwnam;
-__typeof__(getgrnam) __wrap_getgrnam;
+typeof(getpwuid_r) __wrap_getpwuid_r, __real_getpwuid_r;
+typeof(getpwnam_r) __wrap_getpwnam_r, __real_getpwnam_r;
+typeof(getgrnam_r) __wrap_getgrnam_r, __real_getgrnam_r;
+typeof(getgrouplist) __wrap_getgrouplist, __real_getgrouplist;
+typeof(getpwuid) __wrap_getpwuid;
+typeof(getpwnam) __wrap_getpwnam;
+typeof(getgrnam) __wrap_getgrnam;
 
 /* The results of the three functions without _r. A group's entry lists its members. */
 static struct results {

@@ -3,7 +3,6 @@
 #ifndef QFS_FS_USAGE_H
 #define QFS_FS_USAGE_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "fs/common/hash.h"

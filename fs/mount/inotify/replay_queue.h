@@ -15,7 +15,6 @@
 #ifndef QFS_FS_REPLAY_QUEUE_H
 #define QFS_FS_REPLAY_QUEUE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

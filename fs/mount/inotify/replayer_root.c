@@ -5,8 +5,6 @@
 #include <linux/mount.h>
 #include <poll.h>
 #include <sched.h>
-#include <stdalign.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>

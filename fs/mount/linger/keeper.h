@@ -15,6 +15,6 @@ enum keeper_fd {
 #define KEEPER_NAME "qfs-linger"
 
 /* The life of a keeper. `daemon` is a stream socket that ends with the daemon. */
-_Noreturn void keeper_main(int daemon);
+[[noreturn]] void keeper_main(int daemon);
 
 #endif

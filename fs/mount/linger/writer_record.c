@@ -32,7 +32,7 @@ static int64_t code_number(struct codec *c, int64_t number)
     return number;
 }
 
-#define CODE(c, field) ((field) = (__typeof__(field))code_number(c, (int64_t)(field)))
+#define CODE(c, field) ((field) = (typeof(field))code_number(c, (int64_t)(field)))
 
 /* Codes the length of a list, and returns the list. Decoding allocates it. */
 static void *code_list(struct codec *c, void *list, size_t *n, size_t item_size)

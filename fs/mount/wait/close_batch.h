@@ -8,7 +8,6 @@
 #ifndef QFS_FS_CLOSE_BATCH_H
 #define QFS_FS_CLOSE_BATCH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -3,7 +3,6 @@
 #define QFS_FS_CONTROL_AT_NAME_H
 
 #include "fs/service/service.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum at_kind {

@@ -7,7 +7,6 @@
 #ifndef QFS_FS_EDITS_H
 #define QFS_FS_EDITS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 #define QFS_FS_SERVICE_TXN_STAGING_H
 
 #include <pthread.h>
-#include <stdbool.h>
 
 struct staging_turn {
     void (*granted)(void *data); /* called once, under the queue's lock; it must not wait */

@@ -3,7 +3,6 @@
 #ifndef TESTS_BENCH_ETCD_GRPC_H
 #define TESTS_BENCH_ETCD_GRPC_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "store/base/buf.h"
@@ -28,7 +27,7 @@ struct call {
     size_t n_sent;
 };
 
-_Noreturn __attribute__((format(printf, 1, 2))) void die(const char *format, ...);
+[[noreturn]] __attribute__((format(printf, 1, 2))) void die(const char *format, ...);
 
 struct connection *grpc_connect(const char *address); /* IPv4:PORT */
 void grpc_send(struct call *call, const struct buf *request);

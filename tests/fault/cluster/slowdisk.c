@@ -7,7 +7,6 @@
 #define FUSE_USE_VERSION 31
 #include <errno.h>
 #include <fuse.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

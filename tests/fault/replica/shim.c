@@ -77,7 +77,7 @@ static bool hit_fd(const char *name, int fd)
     return hit(name);
 }
 
-#define REAL(name) ((__typeof__(&name))real(#name))
+#define REAL(name) ((typeof(&name))real(#name))
 
 UNSANITIZED static void *real(const char *name)
 {

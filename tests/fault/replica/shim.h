@@ -6,8 +6,6 @@
 #ifndef TESTS_FAULT_SHIM_H
 #define TESTS_FAULT_SHIM_H
 
-#include <stdbool.h>
-
 enum { SHIM_KILL = -1 }; /* as an error: the process is killed before the call */
 
 void shim_arm(int nth, int error);  /* the nth counted call from now on fails with errno = error */

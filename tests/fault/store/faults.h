@@ -2,8 +2,6 @@
 #ifndef QFS_TESTS_FAULTS_H
 #define QFS_TESTS_FAULTS_H
 
-#include <stdbool.h>
-
 enum fault_kind {
     FAULT_ALLOC,  /* malloc, calloc, realloc of the store; SQLite's memory */
     FAULT_IO,     /* read, write, sync, truncate, open: I/O error */

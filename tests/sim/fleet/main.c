@@ -26,7 +26,7 @@ static const struct {
     {"return", RELAY_RETURN},     {"compare", RELAY_COMPARE}, {"removal", RELAY_REMOVAL},
 };
 
-static _Noreturn void refuse(const char *what, const char *name)
+[[noreturn]] static void refuse(const char *what, const char *name)
 {
     fprintf(stderr, "sim_fleet: there is no %s \"%s\"\n%s", what, name, usage);
     exit(2);

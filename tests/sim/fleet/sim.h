@@ -157,7 +157,7 @@ void world_at(int64_t at, event_fn *run, struct node *n, void *data, uint64_t nu
 void world_timer(int64_t after, event_fn *run, struct node *n, uint64_t number); /* in this life */
 void world_run(int64_t time);
 void *world_must(void *pointer); /* aborts on NULL */
-_Noreturn void world_fail(const struct node *n, const char *format, ...)
+[[noreturn]] void world_fail(const struct node *n, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void world_trace(const struct node *n, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

@@ -31,7 +31,7 @@ static struct inode dirs[2];
 static struct pending_call waiting;
 
 #define WRAP(type, name, ...) \
-    __typeof__(name) __wrap_##name; \
+    typeof(name) __wrap_##name; \
     type __wrap_##name(__VA_ARGS__)
 
 WRAP(const struct fuse_ctx *, fuse_req_ctx, fuse_req_t req)

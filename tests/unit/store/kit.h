@@ -2,8 +2,6 @@
 #ifndef QFS_TESTS_STORE_KIT_H
 #define QFS_TESTS_STORE_KIT_H
 
-#include <stdbool.h>
-
 #include "store/store.h"
 
 enum { KIT_MEMBER = 3 }; /* whose commands they are */

@@ -28,7 +28,7 @@ static struct {
     enum stage stage;
     bool is_awaited, is_unguarded, flush_fails;
 } held = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
-static _Thread_local bool is_round;
+static thread_local bool is_round;
 static int n_files;
 static int early_flushes, late_flushes; /* of the round, before and after it has copied */
 

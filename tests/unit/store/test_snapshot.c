@@ -14,7 +14,7 @@
 
 #define ROOT STORE_ROOT_INO
 
-static _Thread_local int steps, pauses;
+static thread_local int steps, pauses;
 static bool loses_snapshot;
 
 /* NOLINTBEGIN: the linker prescribes these names */

@@ -3,7 +3,6 @@
 #include <ctype.h>
 #include <errno.h>
 #include <linux/limits.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -99,7 +98,7 @@ struct xattr {
     size_t len;
 };
 
-static _Noreturn void refuse(struct unpacker *u, const char *path, const char *what)
+[[noreturn]] static void refuse(struct unpacker *u, const char *path, const char *what)
 {
     char text[TEXT_MAX];
 

@@ -9,8 +9,7 @@
 #include "fs/mount/host/notebook.h"
 #include "store/base/clock.h"
 
-_Static_assert(sizeof((struct note *)0)->txn.name == TXN_NAME_MAX + 1,
-               "a note has room for a name");
+static_assert(sizeof((struct note *)0)->txn.name == TXN_NAME_MAX + 1, "a note has room for a name");
 
 void txn_note(struct txn *t)
 {
