@@ -512,6 +512,12 @@ E
 
 compacted_beyond() { [ "$(cat "$Q/compact")" -gt "$1" ]; }
 
+# put_text I: the content that many_puts writes in its round I, which counts from 0.
+put_text() { printf "$1\n%.0s" {1..100}; }
+
+# reads_other FILE TEXT: a read does not give that text. $S/read has what it gives, or its error.
+reads_other() { ! cat "$1" &>"$S/read" || [ "$(<"$S/read")" != "$2" ]; }
+
 # bats test_tags=slow
 @test "retain compacts by itself, oldest first, and the space is used again" {
     local r size i
@@ -520,7 +526,12 @@ compacted_beyond() { [ "$(cat "$Q/compact")" -gt "$1" ]; }
     many_puts 700
     wait_until 10 compacted_beyond $((r + 300))
     [ "$(($(rev) - $(cat "$Q/compact")))" -ge 300 ]
+    # A stream is refused at once. A version stays exact until this member has deleted it, at its own pace.
+    fails_with 'Stale' within 10 head -n 1 "$Q/since/$r/.events"
+    wait_until 10 reads_other "$(then_at $((r + 1)) f)" "$(put_text 0)"
+    grep -q 'Stale' "$S/read" || fail "neither the old version nor ESTALE: $(<"$S/read")"
     fails_with 'Stale' cat "$(then_at $((r + 1)) f)"
+    holds "$(then_at $((r + 400)) f)" "$(put_text 399)\n"
     holds "$(then_at "$(rev)" f)" "$(cat f)\n"
     size=$(stat -c %s "$DIR/state-1.db")
     for i in 1 2 3 4; do many_puts 700; wait_until 10 compacted_beyond $(($(rev) - 400)); done

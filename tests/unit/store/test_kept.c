@@ -154,6 +154,21 @@ static void a_quiet_file_keeps_its_history_beside_a_busy_one(void **state)
     assert_in_range(floor_for(k, 0, "app", "app/beat"), old + 6, head(k) - 10);
 }
 
+/* The leader's command alone takes no version away, also none that exceeds the budget. */
+static void a_busy_file_keeps_its_history_until_this_member_deletes_it(void **state)
+{
+    struct kit *k = *state;
+    const int64_t old = change_secret(k, ROOT, "beat");
+    const uint64_t busy = rewrite(k, ROOT, "beat", MANY);
+    struct store_attr attr;
+
+    keep_within(k, BUDGET);
+    assert_true(kit_glance(k).compacted > old);
+    assert_secret(k, old, ROOT, "beat");
+    kit_compact_all(k);
+    assert_int_equal(store_getattr(k->r, old, busy, &attr), QE_STALE);
+}
+
 static void the_cause_has_only_names_that_the_user_may_list(void **state)
 {
     struct kit *k = *state;
@@ -522,6 +537,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         KIT_TEST(a_quiet_file_keeps_its_history_beside_a_busy_one),
+        KIT_TEST(a_busy_file_keeps_its_history_until_this_member_deletes_it),
         KIT_TEST(the_cause_has_only_names_that_the_user_may_list),
         KIT_TEST(a_removed_directory_outlives_names_that_come_and_go_beside_it),
         KIT_TEST(a_directory_that_is_moved_takes_its_weight_along),
