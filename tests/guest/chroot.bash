@@ -31,6 +31,8 @@ chroot_make() { # chroot_make ROOT SUITE: unless it is there
     mkdir -p "$1.new/source"
     tar -C "$1.new" --numeric-owner -xf "$archive"
     printf '127.0.0.1 localhost %s\n' "$HOSTNAME" >"$1.new/etc/hosts"
+    # It uses this machine's mirror, so it treats the age of that mirror as this machine does.
+    apt-config dump Acquire::Check-Valid-Until >"$1.new/etc/apt/apt.conf.d/mirror"
     install /dev/stdin "$1.new/usr/sbin/policy-rc.d" <<<$'#!/bin/sh\nexit 101' # starts no service
     mv "$1.new" "$1"
 }
