@@ -106,6 +106,11 @@ END
     usual_daemon
 }
 
+worker_is_held() { # it has opened the test's directory, and stands at the failpoint replayer.call
+    wait_until 10 bash -c 'for pid in $(pgrep -P "$(pgrep -P "$0")"); do ls -l "/proc/$pid/fd"; done |
+        grep -q "/$1\$"' "$(daemon_pid)" "${T##*/}"
+}
+
 @test "umount is not refused while a change is being told" {
     cd "$QFS_ROOT"
     daemon_stop
@@ -113,13 +118,30 @@ END
     ls "$T"
     touch "$S/hold"
     remote 'put f v'
-    wait_until 10 bash -c 'for pid in $(pgrep -P "$(pgrep -P "$0")"); do ls -l "/proc/$pid/fd"; done |
-        grep -q "/$1\$"' "$(daemon_pid)" "${T##*/}"
+    worker_is_held
     umount "$MNT"
     rm "$S/hold"
     daemon_gone 0
     daemon_start
     cd "$T"
+}
+
+# The kernel lets other requests overtake a FORGET.
+@test "a renamed file can be removed while its rename is told, and its FORGET is on its way" {
+    cd "$QFS_ROOT"
+    daemon_stop
+    QUORUMFS_FAILPOINTS=replayer.call=hold:$S/hold,fs.forget.late=while:$S/hold daemon_start
+    cd "$T"
+    remote 'put a v'; told
+    touch "$S/hold"
+    remote 'rename a b'
+    worker_is_held
+    absent a # the kernel forgets the file
+    within 20 unlink b
+    rm "$S/hold"
+    told
+    absent b
+    usual_daemon
 }
 
 @test "a local process that looks first" {

@@ -392,7 +392,7 @@ int replay__plan(struct replay *r, struct replay_item *item, struct replay_frame
     f->ino = item->ino;
     f->other = item->other;
     f->n = f->n_own = 0;
-    f->done = false;
+    f->done = f->has_lent = false;
     f->least_size = INT64_MAX;
     f->most_size = -1;
     f->planned = r->taken;
