@@ -126,6 +126,29 @@ worker_is_held() { # it has opened the test's directory, and stands at the failp
     cd "$T"
 }
 
+is_lent() { [ "$(prefixed <<<"lends $1" | inject)" = 1 ]; }
+
+@test "a renamed file is found with its newest mode, while a worker's answer for the old name is on its way" {
+    echo v >a
+    cd "$QFS_ROOT"
+    daemon_stop
+    QUORUMFS_FAILPOINTS=fs.lent.late=error,fs.entry.hold=hold:$S/hold,fs.directory.long=error daemon_start
+    cd "$T"
+    touch "$S/hold"
+    remote 'put a longer'
+    wait_until 10 is_lent a
+    remote $'rename a b\nchmod b 604'
+    stat -c '%s %a' b >"$S/seen" 2>&1 3>&- &
+    local asker=$!
+    waits $asker || fail "stat does not wait: $(cat "$S/seen")"
+    stat -f "$MNT" >/dev/null # requests are read in their order
+    rm "$S/hold"
+    wait $asker || true
+    holds "$S/seen" '6 604\n'
+    told
+    usual_daemon
+}
+
 # The kernel lets other requests overtake a FORGET.
 @test "a renamed file can be removed while its rename is told, and its FORGET is on its way" {
     cd "$QFS_ROOT"

@@ -1,8 +1,11 @@
 /* The kernel takes conclusions from the answer to a LOOKUP that only hold on one machine. This file
- * keeps it from two of them. Both cases are rare, and only they look at the caller's system call. */
+ * keeps it from two of them. Both cases are rare, and only they look at the caller's system call.
+ * A LOOKUP also waits here until the attributes that a worker of the replayer got can be taken back. */
 #include "fs/mount/fresh/lookup.h"
 
 #include <errno.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include "fs/mount/file/early.h"
@@ -11,8 +14,12 @@
 #include "fs/mount/fresh/moves.h"
 #include "fs/mount/fresh/walk.h"
 #include "fs/mount/host/proc.h"
+#include "fs/mount/inotify/replay.h"
 #include "fs/mount/tree/tree.h"
+#include "fs/mount/wait/until.h"
+#include "store/base/clock.h"
 #include "store/base/failpoint.h"
+#include "store/base/units.h"
 
 /* Whether the thread may have found the node by a name that the kernel keeps, before a change gave
  * it this one. */
@@ -100,7 +107,61 @@ static void answer_missing(fuse_req_t req, uint64_t reached, fuse_ino_t parent, 
         fuse_reply_err(req, ENOENT);
 }
 
-void lookup_answer(fuse_req_t req, fuse_ino_t parent, const char *name, bool may_keep)
+/* A LOOKUP that has found a file for which a worker's answer is on its way. */
+struct held_lookup {
+    fuse_ino_t parent, node;
+    bool may_keep;
+    int64_t since_ns; /* of its first wait */
+    char name[];
+};
+
+static void answer(fuse_req_t req, fuse_ino_t parent, const char *name, bool may_keep, int64_t since_ns);
+
+static bool take_back(struct fs *fs, fuse_ino_t node)
+{
+    struct inode *in = inode_find(fs, node);
+
+    return !in || replay_take_back(fs, in) == 0;
+}
+
+static int64_t held_end_ns(struct fs *fs, const void *data)
+{
+    const struct held_lookup *h = data;
+
+    return take_back(fs, h->node) ? 0 : INT64_MAX;
+}
+
+static void held_settle(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint64_t ino, void *data)
+{
+    struct held_lookup *h = data;
+
+    (void)fs, (void)rev, (void)ino;
+    if (req && err)
+        fuse_reply_err(req, fs_errno(err));
+    else if (req)
+        answer(req, h->parent, h->name, h->may_keep, h->since_ns);
+    free(h);
+}
+
+/* The kernel tries only once more after ESTALE, and the worker may be slower than that. It needs only
+ * a processor, and no lock that the caller holds. False: the request cannot wait. */
+static bool hold(fuse_req_t req, const struct held_lookup *want, const char *name)
+{
+    struct fs *fs = fs_of(req);
+    const int64_t left_ns = want->since_ns + fs->opt->timeout_ms * MS - clock_boottime_ns();
+    const bool may_wait = left_ns > 0 && fs->stage == FS_SERVING && until_has_room(fs);
+    struct held_lookup *h = may_wait ? malloc(sizeof *h + strlen(name) + 1) : NULL;
+
+    if (!h)
+        return false;
+    *h = *want;
+    strcpy(h->name, name);
+    until_wait(req, &(struct until_call){.end_ns = held_end_ns, .settle = held_settle, .data = h, .longest_ns = left_ns});
+    return true;
+}
+
+/* `since_ns` is 0 unless the request has been held. */
+static void answer(fuse_req_t req, fuse_ino_t parent, const char *name, bool may_keep, int64_t since_ns)
 {
     const uint64_t reached = replica_reached(fs_of(req)->replica);
     struct store_attr attr;
@@ -111,6 +172,9 @@ void lookup_answer(fuse_req_t req, fuse_ino_t parent, const char *name, bool may
     err = name_look(fs_of(req), parent, name, &attr);
     if (!err && S_ISREG(attr.mode) && FAILPOINT("fs.lookup.early")) /* the file comes a moment later */
         err = QE_NOENT;
+    if (!err && !take_back(fs_of(req), attr.ino) &&
+        hold(req, &(struct held_lookup){parent, attr.ino, may_keep, since_ns ? since_ns : clock_boottime_ns()}, name))
+        return;
     if (!err && S_ISDIR(attr.mode)) /* the kernel keeps these, so they are what GETATTR would say */
         attr_of_making_dir(fs_of(req), fuse_req_ctx(req)->pid, &attr);
     if (!err) {
@@ -122,6 +186,11 @@ void lookup_answer(fuse_req_t req, fuse_ino_t parent, const char *name, bool may
         fuse_reply_err(req, fs_errno(err));
     else if (!name_lookup_pending(req, parent, name))
         answer_missing(req, reached, parent, name);
+}
+
+void lookup_answer(fuse_req_t req, fuse_ino_t parent, const char *name, bool may_keep)
+{
+    answer(req, parent, name, may_keep, 0);
 }
 
 /* When a LOOKUP fails, the kernel takes the name for gone. It unmounts what is mounted there, and

@@ -99,7 +99,7 @@ bool replay_has_told(struct fs *fs, uint64_t dir, int64_t rev);
 double replay_directory_s(struct fs *fs, fuse_ino_t node);
 
 /* A program is about to be told of the node, so the kernel must not keep what a worker was told.
- * 0, or QE_STALE: that cannot be prevented now. */
+ * 0, or QE_STALE: that cannot be prevented before the worker has run. A LOOKUP waits for that. */
 struct inode;
 int replay_take_back(struct fs *fs, struct inode *in);
 

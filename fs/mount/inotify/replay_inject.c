@@ -7,6 +7,7 @@
  *     hold, go            from hold to go nothing is told, so that changes pile up
  *     lock P, unlock P    as if a local operation held the kernel's lock of P
  *     away, back          changes between the two are not seen, as if a database had been installed
+ *     lends P             1 if an order runs for which the kernel may keep the attributes of P, else 0
  *     own                 how many changes wait or run, own commits included
  *     queued              how many changes wait to be told */
 #include "fs/mount/inotify/replay_parts.h"
@@ -195,6 +196,9 @@ static void do_line(struct replay *r, char *line, const struct asker *a)
         if (!err)
             (*w[0] == 'l' ? replay_queue_hold : replay_queue_let_go)(&r->queue, ino);
         answer(a, err, 0);
+    } else if (!strcmp(w[0], "lends")) {
+        err = find_ino(r->fs, w[1], &ino);
+        answer(a, err, !err && replay__is_lending(r, ino));
     } else if (!strcmp(w[0], "own")) {
         answer(a, 0, (int64_t)(HASH_COUNT(r->silent) + HASH_COUNT(r->closing) + r->queue.n + r->crew.n_busy));
     } else if (!strcmp(w[0], "queued")) {
