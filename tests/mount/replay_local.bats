@@ -126,6 +126,36 @@ worker_is_held() { # it has opened the test's directory, and stands at the failp
     cd "$T"
 }
 
+# The failpoint leaves the kernel with the old rights, as an answer that it has discarded does.
+@test "an open goes by the newest rights, also if the kernel has older ones" {
+    cd "$QFS_ROOT"
+    daemon_stop
+    QUORUMFS_FAILPOINTS=fs.file.long=error daemon_start
+    cd "$T"
+    cp /bin/true f
+    chown :50 f
+    chmod 777 f
+    own_told
+    exec 7<f
+    as_nobody() { within 20 setpriv --reuid=65534 --regid=65534 "${@:2}" sh -c "$1"; }
+    narrow_to() { remote $'hold\nchmod f '"$1"; }
+    as_nobody ': </dev/fd/7' --clear-groups
+
+    narrow_to 751
+    same "the kernel's mode" "$(stat -Lc %a /dev/fd/7)" 777
+    fails_with 'Permission denied' as_nobody ': </dev/fd/7' --clear-groups
+    fails_with 'Permission denied' as_nobody ': >>/dev/fd/7' --groups=50
+    as_nobody ': </dev/fd/7' --groups=50
+    as_nobody ': </dev/fd/7' --clear-groups --{inh,ambient}-caps=+dac_read_search
+    as_nobody /dev/fd/7 --clear-groups
+    narrow_to 704
+    fails_with 'Permission denied' as_nobody ': </dev/fd/7' --groups=50
+    fails_with 'Permission denied' as_nobody /dev/fd/7 --clear-groups
+    exec 7<&-
+    remote go; told
+    usual_daemon
+}
+
 is_lent() { [ "$(prefixed <<<"lends $1" | inject)" = 1 ]; }
 
 @test "a renamed file is found with its newest mode, while a worker's answer for the old name is on its way" {

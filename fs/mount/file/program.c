@@ -2,8 +2,6 @@
 
 #include <string.h>
 
-enum { OPEN_FOR_EXEC = 040 }; /* the kernel's __FMODE_EXEC: execve(2) opens the file */
-
 bool program_is_elf(const struct buf *content)
 {
     return content->len >= 4 && memcmp(content->data, "\177ELF", 4) == 0;

@@ -15,6 +15,8 @@
 
 #include "fs/mount/file/handle.h"
 
+enum { OPEN_FOR_EXEC = 040 }; /* the kernel's __FMODE_EXEC: execve(2) opens the file */
+
 /* Whether a content begins as an executable or a shared library does. */
 bool program_is_elf(const struct buf *content);
 
