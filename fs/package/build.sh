@@ -10,7 +10,7 @@ install_packages() {
     mapfile -t libraries < <(sed -n '/^packages=(/,/)/p' examples/quickstart.sh |
         grep -oE 'lib[a-z0-9-]+-dev')
     libraries+=(libcmocka-dev)
-    programs+=(ninja-build patchelf protobuf-c-compiler lowdown uthash-dev gcc "$compiler")
+    programs+=(ninja-build protobuf-c-compiler lowdown uthash-dev gcc "$compiler")
     dpkg --add-architecture "$architecture"
     apt-get -qq update --error-on=any
     apt-get -qq upgrade # the portable program must contain the newest security updates

@@ -2,7 +2,7 @@
 # toolchain.sh FOLDER [ARCHITECTURE]: fills FOLDER/bin, for the front of PATH, with GCC 16 and CMake 4.4.
 #
 # It takes those in the PATH if they are new enough. Otherwise it unpacks Debian's from a later
-# release, which needs patchelf and Debian's own gcc, and installs nothing. Programs are still built
+# release, which needs Debian's own gcc, and installs nothing. Programs are still built
 # with this machine's C library. For arm64, it adds a cross compiler, aarch64-linux-gnu-gcc.
 set -euo pipefail
 # shellcheck source=fs/package/fetch.bash
@@ -35,20 +35,31 @@ with_libraries() {
     unpack "$@" "${libraries[@]}"
 }
 
-# keep NAME: moves what was unpacked to FOLDER/NAME. Its programs need a newer glibc, so they get a
-# loader of their own. Their libraries go where the linker does not look.
+# write_script FILE COMMAND...: the script runs the command, with its own arguments behind.
+write_script() {
+    local command=("${@:2}")
+    printf '#!/bin/sh\nexec %s "$@"\n' "${command[*]@Q}" >"$stage/script"
+    cmp -s "$stage/script" "$1" || install "$stage/script" "$1"
+}
+
+# keep NAME: moves what was unpacked to FOLDER/NAME. Its programs need a newer glibc, so scripts in
+# their places start them by that one's loader. The libraries go where the linker does not look.
 keep() {
-    local home=$folder/$1 loader program
-    mv "files/usr/lib/$native" files/usr/runtime
-    loader=$(basename files/usr/runtime/ld-linux*)
-    while read -r program; do
-        patchelf --print-interpreter "$program" &>/dev/null || continue
-        patchelf --set-interpreter "$home/runtime/$loader" "$program"
-        patchelf --force-rpath --set-rpath "$home/runtime" "$program"
-    done < <(find files/usr -type f -executable ! -path '*/runtime/*')
+    local home=$folder/$1 loader programs program
+    cd files/usr
+    mv "lib/$native" runtime
+    loader=$(echo runtime/ld-linux*)
+    mapfile -t programs < <(find . -type f -executable ! -path './runtime/*' -printf '%P\n')
+    for program in "${programs[@]}"; do
+        "$loader" --verify "./$program" || continue
+        mv "$program" "$program.elf"
+        write_script "$program" "$home/$loader" --library-path "$home/runtime" \
+            --argv0 "$home/$program" "$home/$program.elf"
+    done
     rm -rf "$home.new"
-    mv files/usr "$home.new"
+    mv "$PWD" "$home.new"
     mv "$home.new" "$home" # it gets its name last, which tells that it is complete
+    cd "$stage"
 }
 
 fetch_cmake() {
@@ -75,21 +86,13 @@ fetch_gcc() { # fetch_gcc TRIPLET PACKAGE with its libgcc
 
 fetch() { # fetch NAME COMMAND...: unless FOLDER/NAME is there
     [ ! -d "$folder/$1" ] || return 0
-    command -v patchelf >/dev/null || die "to unpack it needs patchelf: apt-get install patchelf"
     cd "$(mktemp -dp "$stage")"
     "${@:2}"
     echo "Debian's $1 is unpacked in $folder" >&2
 }
 
-# offer PROGRAM NAME...: puts it into FOLDER/bin. A link would not do for a program that finds its
-# parts by the name under which it is called.
-offer() {
-    local name
-    for name in "${@:2}"; do
-        printf '#!/bin/sh\nexec %s "$@"\n' "${1@Q}" >"$stage/script"
-        cmp -s "$stage/script" "$folder/bin/$name" || install "$stage/script" "$folder/bin/$name"
-    done
-}
+# A link would not do for a program that finds its parts by the name under which it is called.
+offer() { write_script "$folder/bin/$1" "$2"; } # offer NAME PROGRAM
 
 folder=$(realpath -m -- "${1:?usage: toolchain.sh FOLDER [ARCHITECTURE]}")
 native=$(uname -m)-linux-gnu
@@ -102,21 +105,22 @@ if ! gcc=$(new_enough gcc $gcc_version -dumpfullversion); then
     fetch "gcc-$native" fetch_gcc "$native" libgcc-$gcc_version-dev
     gcc=$folder/gcc-$native/bin/$native-gcc-$gcc_version
 fi
-offer "$gcc" cc gcc
-offer "${gcc%gcc*}gcov${gcc##*gcc}" gcov
+offer cc "$gcc"
+offer gcc "$gcc"
+offer gcov "${gcc%gcc*}gcov${gcc##*gcc}"
 
 if ! cmake=$(new_enough cmake $cmake_version --version); then
     fetch cmake fetch_cmake
     cmake=$folder/cmake/bin/cmake
 fi
-for name in cmake cpack ctest; do offer "${cmake%/*}/$name" $name; done
+for name in cmake cpack ctest; do offer $name "${cmake%/*}/$name"; done
 
 # Only a test uses Node.js, as a reader of files. No Debian has 26, so its own is taken otherwise.
 rm -f "$folder/bin/node"
-if node=$(new_enough node 26 --version); then offer "$node" node; fi
+if node=$(new_enough node 26 --version); then offer node "$node"; fi
 
 if [ "${2:-}" = arm64 ]; then
     cross=aarch64-linux-gnu
     fetch gcc-$cross fetch_gcc $cross libgcc-$gcc_version-dev-arm64-cross
-    offer "$folder/gcc-$cross/bin/$cross-gcc-$gcc_version" $cross-gcc
+    offer $cross-gcc "$folder/gcc-$cross/bin/$cross-gcc-$gcc_version"
 fi
