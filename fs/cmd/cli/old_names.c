@@ -72,6 +72,7 @@ void old_names_explain(struct client *c, char *const *args)
     buf_clear(c->why);
     client_explain(c, "\"%s%s%s\" is an old name: use quorumfs %s", old->command,
                    old->option ? " " : "", old->option ? old->option : "", old->today);
+    // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): only the last row has no command
     if (!strcmp(old->command, "init") && c->words[0])
         mark_unfinished(c->words[0], !strcmp(old->option, "--from"));
 }

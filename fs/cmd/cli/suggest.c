@@ -300,6 +300,7 @@ static void suggest_kind(const struct line *l, const char *kind)
             offer_list(l, kind);
         else if (!strcmp(kind, "USER"))
             offer_local_users(l);
+        // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): TOKEN has a word here
         else if (strcmp(kind, "TOKEN") != 0 || strcmp(l->words[0], "create") != 0)
             offer_from_mounts(*l, kind);
     }
