@@ -275,3 +275,19 @@ threads = [threading.Thread(target=put, args=(x,)) for x in (b"a", b"b")]
     same lines "$(grep -c "reads the old content of \"/${T##*/}/" "$MNT.log")" 1
     grep -E "pid [0-9]+ \(cat\) reads the old content of \"/${T##*/}/f\"" "$MNT.log"
 }
+
+# overlayfs reads the lower file with the credentials of who has mounted it, not with the caller's.
+@test "a user's overlay copies up a file that the writer may not read" {
+    mkdir lower
+    echo old >lower/f
+    chown -R 1234:1234 lower
+    chmod 200 lower/f
+    as 1234 unshare -Urm sh -c 'mount -t tmpfs none /mnt && cd /mnt && mkdir l u w &&
+        mount -t overlay none -o userxattr,lowerdir=l,upperdir=u,workdir=w l' ||
+        skip "users cannot mount an overlay here"
+    as 1234 unshare -Urm sh -ec 'mount -t tmpfs none /mnt; mkdir /mnt/u /mnt/w /mnt/m
+        mount -t overlay none -o userxattr,lowerdir=lower,upperdir=/mnt/u,workdir=/mnt/w /mnt/m
+        setpriv --bounding-set=-all --inh-caps=-all sh -c "echo new >>/mnt/m/f"
+        cat /mnt/m/f' >"$S/read"
+    holds "$S/read" 'old\nnew\n'
+}

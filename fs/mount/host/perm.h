@@ -11,5 +11,8 @@ int perm_of(fuse_req_t req, struct perm *out);
 /* With its capabilities and its user namespace. A process outside the daemon's pid namespace shows
  * only its uid and gid, and the uid 0 is then taken for root. */
 int perm_of_caller(fuse_req_t req, struct perm *out);
+/* Whether the result of perm_of_caller is all that the kernel goes by. /proc may hide the caller, or be
+ * that of another pid namespace. In a user namespace, an overlay acts with its mounter's credentials. */
+bool perm_is_complete(fuse_req_t req, const struct perm *who);
 
 #endif

@@ -96,7 +96,8 @@ double replay_directory_s(struct fs *fs, fuse_ino_t node)
 
     if (in && in->name_kept) /* no LOOKUP would pass the gate before they are used */
         return 0;
-    if (store_ino_kind(node) == STORE_DIR ? FAILPOINT("fs.directory.long") : FAILPOINT("fs.file.long"))
+    if (store_ino_kind(node) == STORE_DIR ? FAILPOINT("fs.directory.long")
+                                          : FAILPOINT("fs.file.long"))
         return 60;
     return store_ino_kind(node) == STORE_DIR && !replay_moves_wait(fs) &&
                    clock_boottime_ns() >= fs->walks_again_ns && !kept_is_fenced(fs, node, NULL)
