@@ -56,7 +56,15 @@ echo_is_one_revision() { expect_revisions 1 "echo $1 >'$T/f'" && holds "$T/f" "$
     A msync 0
     A mwrite 0 1 L
     restart HUP
-    A fails ESTALE msync 0
+    # The kernel chooses when it writes the page back, and so to which of the two daemons.
+    actor_send A msync 0
+    ! actor_answer A || fail "msync has succeeded"
+    case $SAID in
+    ESTALE) expect_log 'are lost: the member stops' ;;
+    EIO) expect_log 'shared mapping, so what was written there is dropped' ;;
+    ENOTCONN) ;; # 0.10.0 got it while it stopped
+    *) fail "msync has failed with $SAID" ;;
+    esac
     actors_end
     holds "$T/f" 'Old\n'
     echo_is_one_revision new
