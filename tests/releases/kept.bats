@@ -62,7 +62,7 @@ echo_is_one_revision() { expect_revisions 1 "echo $1 >'$T/f'" && holds "$T/f" "$
     case $SAID in
     ESTALE) expect_log 'are lost: the member stops' ;;
     EIO) expect_log 'shared mapping, so what was written there is dropped' ;;
-    ENOTCONN) ;; # 0.10.0 got it while it stopped
+    ENOTCONN) ;; # it came while neither daemon served
     *) fail "msync has failed with $SAID" ;;
     esac
     actors_end
