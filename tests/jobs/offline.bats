@@ -67,6 +67,13 @@ scripts_begin() {
 
 scripts_wait() { for pid in "${PIDS[@]}"; do waits "$pid"; done; }
 
+# lookup_waits ACTOR NAME: its stat of a name in member 1's root has sent the LOOKUP. Before that it
+# waits too, for the root's attributes, and does not hold the root's lock yet.
+lookup_waits() {
+    actor_begin "$1" stat "$M1/$2"
+    wait_until 30 grep -q fuse_lookup "/proc/${ACTOR_PID[$1]}/stack"
+}
+
 scripts_succeed() {
     local i
     for i in "${!PIDS[@]}"; do
@@ -122,8 +129,7 @@ only_reads_are_served() {
     scripts_begin
     for name in A B; do # neither waits in the kernel behind the other
         actor_start $name
-        actor_begin $name stat "$M1/$name"
-        waits "${ACTOR_PID[$name]}"
+        lookup_waits $name $name
     done
     actor_signal B TERM
     dash -c 'trap "exit 0" TERM; test -e "$0"; exit 1' "$M1/$T/a.conf" 3>&- &
@@ -164,8 +170,7 @@ said_offline() { [ "$(grep -c 'has lost the majority' "$M1.log")" -gt "$1" ]; }
     QUORUMFS_OFFLINE_READS=wait QUORUMFS_TIMEOUT=1s QUORUMFS_CLOSE_TIMEOUT=10m on 1 daemon_launch
     wait_until 60 said_offline "$before"
     actor_start A
-    actor_begin A stat "$M1/missing"
-    waits "${ACTOR_PID[A]}"
+    lookup_waits A missing
     flock -n "$M1/lock" true 3>&- &
     creator=$!
     wait_until 30 grep -q '^State:.D' "/proc/$creator/status" # for the lock of the root
@@ -194,8 +199,7 @@ said_offline() { [ "$(grep -c 'has lost the majority' "$M1.log")" -gt "$1" ]; }
     lose_majority
     times_out cat "$QFS_ROOT/mr/$T/a.conf"
     actor_start A
-    actor_begin A stat "$M1/missing"
-    waits "${ACTOR_PID[A]}"
+    lookup_waits A missing
     member_end 1
     actor_end A ETIMEDOUT
 }
