@@ -38,6 +38,13 @@ def without_timing(fields: wire.Fields) -> object:
     return entries, sorted(wire.texts(fields, 4)), [f for f in fields if f[0] in (2, 5, 6)]
 
 
+def names_the_outside(log: bytes) -> bool:
+    """A write through the link `in/a/c`, to `../yard`, makes a `yard` inside the part."""
+    inside = tuple(f"{top}/".encode() for top in PART)
+    words = [word for word in log.split() if not word.startswith(inside)]
+    return any(b"yard" in word or b"far0" in word for word in words)
+
+
 class World:
     def __init__(self, mount: Path, number: int) -> None:
         self.mount, self.rng = mount, random.Random(f"{SEED} {number}")
@@ -131,7 +138,7 @@ class World:
             assert error or wire.texts(wire.unpack(reply), 7) == [single[1]]
             error, reply = ask(wire.call_text(wire.LOG, [(1, path), (2, self.seen), (3, head)]))
             lines = reply if error else wire.texts(wire.unpack(reply), 2)[0]
-            assert error or not (b"yard" in lines or b"far0" in lines), lines
+            assert error or not names_the_outside(lines), lines
             self.record += [error, [line.split(b"\t")[2:5] for line in lines.splitlines()]]
         assert ask(b"call 1\n" + wire.pack([(LEASES, 1)]))[0]
         assert b"tick" not in ask(b"read parts\n")[1] + ask(b"read followers\n")[1]
