@@ -47,13 +47,6 @@ meanwhile() { # meanwhile COMMAND...: runs it when the daemon stands at that fai
     rm "$HOLD"
 }
 
-size_during() { # size_during FD COMMAND...: A calls fstat
-    hold fs.content.load
-    actor_begin A size "$1"
-    meanwhile "${@:2}"
-    actor_end A
-}
-
 @test "all descriptors of a thread read the version whose size it was told" {
     local fd
     A open 4 f r
@@ -62,10 +55,15 @@ size_during() { # size_during FD COMMAND...: A calls fstat
     A pread 5 0 9
     A pread 5 0 9 # a second read of the start moves this descriptor alone
     same "newest content" "$(said)" 333
-    size_during 5 ctl put "$KEY" 4444
+    hold fs.content.load
+    actor_begin A size 5
+    # A stat chooses the version only for a moment, so the reads do not wait for this shell.
+    for fd in 3 4 5; do actor_begin A pread "$fd" 0 9; done
+    meanwhile ctl put "$KEY" 4444
+    actor_end A
     same size "$(said)" 3
     for fd in 3 4 5; do
-        A pread "$fd" 0 9
+        actor_end A
         same "content by $fd" "$(said)" 333
     done
     A size 5
@@ -73,7 +71,10 @@ size_during() { # size_during FD COMMAND...: A calls fstat
 }
 
 @test "a file that is deleted during the stat is read in its last version" {
-    size_during 3 ctl del "$KEY"
+    hold fs.content.load
+    actor_begin A size 3
+    meanwhile ctl del "$KEY"
+    actor_end A
     same size "$(said)" 2
     A pread 3 0 9
     same content "$(said)" 22
