@@ -6,12 +6,17 @@ set -eu
 shopt -s nullglob
 cd /var/lib
 mount -t tmpfs -o mode=755 tmpfs /var/lib # relative paths still lead to the covered directory
+table=/var/lib/.fstab files=()
 for entry in *; do
     if [[ $entry == quorumfs-follow ]]; then
         continue
     elif [[ -d $entry && ! -L $entry ]]; then
-        mount --no-canonicalize --mkdir --rbind "./$entry" "/var/lib/$entry"
+        entry=${entry// /\\040}
+        echo "./$entry /var/lib/$entry none rbind,X-mount.mkdir"
     elif [[ -L $entry || -f $entry && -r $entry ]]; then # not a dead mount, for one
-        cp -P "./$entry" /var/lib
+        files+=("./$entry")
     fi
-done
+done >$table
+mount --no-canonicalize --all --fstab $table # a process for each would take longer than many tests
+rm $table
+((${#files[@]} == 0)) || cp -P "${files[@]}" /var/lib
