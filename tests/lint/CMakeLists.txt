@@ -33,4 +33,4 @@ set_tests_properties(lint/tidy PROPERTIES TIMEOUT 1800) # the hunt adds the anal
 qfs_slow_tests(lint/headers lint/package lint/configure lint/selftest lint/verdicts)
 qfs_long_tests(lint/cross)
 qfs_busy_tests(60 lint/tidy)
-qfs_early_tests(60 lint/format)
+qfs_early_tests(60 lint/format lint/assertions lint/selftest lint/configure lint/headers)

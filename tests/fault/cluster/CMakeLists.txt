@@ -14,4 +14,5 @@ if(TARGET quorumfs)
     endforeach()
     set_tests_properties(fault/files-timed PROPERTIES TIMEOUT 3600) # 176 cases
     qfs_early_tests(150 fault/copies fault/clocks fault/space fault/tokens)
+    qfs_early_tests(50 fault/lag)
 endif()

@@ -15,9 +15,10 @@ foreach(run ${runs} "alloc" "alloc retry" "io" "io retry" "io lasting" "full" "f
     string(REPLACE " " "_" name "${run}")
     add_test(NAME fault/store/${name} COMMAND fault_store ${args})
     set_tests_properties(fault/store/${name} PROPERTIES TIMEOUT ${timeout})
-    qfs_busy_tests(20 fault/store/${name})
+    qfs_early_tests(30 fault/store/${name})
     qfs_slow_tests(fault/store/${name})
     if(IS_DIRECTORY /dev/shm) # thousands of small databases, none of which need reach a disk
         set_tests_properties(fault/store/${name} PROPERTIES ENVIRONMENT TMPDIR=/dev/shm)
     endif()
 endforeach()
+qfs_early_tests(250 fault/store/alloc)
