@@ -10,7 +10,8 @@
 # All but the first need root, and the hunt needs Debian 12. Environment:
 #
 #   BUILD_DIR   the directory for the builds (default: build/ in the source tree)
-#   JOBS        how many tests run at once (default: three for each processor, since tests often wait)
+#   JOBS        how many tests run at once (default: four for each processor, since tests often wait;
+#               three in the hunt, whose tests are busier)
 #   TESTS       a regular expression that chooses among the tests, by their names in ctest
 #   PRESETS     chooses among the builds of `long HOURS`, like "dev fuzz" (default: all)
 set -euo pipefail
@@ -52,7 +53,8 @@ root=$(cd "$(dirname "$0")/.." && pwd)
 build=$(realpath -m -- "${BUILD_DIR:-$root/build}")
 # Programs other than the toolchain are Debian's, not what a version manager puts before them.
 PATH=$build/toolchain/bin:/usr/sbin:/usr/bin:$PATH
-jobs=${JOBS:-$((3 * $(nproc)))}
+jobs=${JOBS:-$((4 * $(nproc)))}
+[ "${1:-}" != long ] || jobs=${JOBS:-$((3 * $(nproc)))}
 export QFS_GUEST_CACHE=${QFS_GUEST_CACHE:-$build/guest}
 export QFS_RELEASE_CACHE=${QFS_RELEASE_CACHE:-$build/releases}
 # shellcheck source=tests/lib/machine.bash
@@ -187,12 +189,15 @@ basic() {
 
 ci() {
     prepare
-    # The guest's kernel comes while the compiler works. The guest's test reports a failure of that.
-    { tests/guest/kernel.sh 6.1 && tests/guest/root.sh; } >/dev/null 2>&1 &
+    trap wait EXIT
+    build_releases "${releases_of_ci[@]}" & # they have the processors while downloads wait
+    local releases=$!
     build quick
     build asan
-    build_releases "${releases_of_ci[@]}"
+    # The guest's test reports a failure of these two.
+    { tests/guest/kernel.sh 6.1 && tests/guest/root.sh; } >/dev/null 2>&1 || true
     tests/services/container.sh archive >/dev/null
+    wait "$releases"
     # By default, a process touches 256 MB of new pages before it reuses freed memory.
     export ASAN_OPTIONS=quarantine_size_mb=16:${ASAN_OPTIONS:-}
     run_tests asan -LE 'slow|long'
