@@ -32,7 +32,7 @@ int endpoint_subscribe(struct client *c, const char *typed, const char **path,
 /* Whether a word is a mount point or a data directory. A word without a slash is none, since it is
  * more likely a name. */
 bool endpoint_is_named_by(struct client *c, const char *word);
-/* Whether the command is to use an access token; its file is c->option[CLIENT_LINE] then.
+/* Whether the command is to use an access token; its file is c->option[CLIENT_TOKEN_FILE] then.
  * QUORUMFS_TOKEN_FILE, or else QUORUMFS_ACCESS_TOKEN, counts unless --mount is given, or `path`
  * (may be NULL) lies on a mount. */
 bool endpoint_takes_token(struct client *c, const char *path);

@@ -55,7 +55,7 @@ static void spare_token(struct comparison *k, const char *top)
     struct stat token, st;
     struct side_entry e;
 
-    if (!k->c->option[CLIENT_LINE] || stat(k->c->option[CLIENT_LINE], &token))
+    if (!k->c->option[CLIENT_TOKEN_FILE] || stat(k->c->option[CLIENT_TOKEN_FILE], &token))
         return;
     for (size_t i = 0; i < k->changes.n; i++) {
         struct change *x = &k->changes.list[i];

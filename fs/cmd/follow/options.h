@@ -19,8 +19,8 @@ struct follow_options {
     struct client typed;   /* the command line alone; it keeps the strings of a second reading */
 };
 
-/* Afterwards c->option[CLIENT_PLAIN] and c->option[CLIENT_LINE] say whether these are in use. 0 or
- * an exit status. */
+/* Afterwards c->option[CLIENT_PLAIN] and c->option[CLIENT_TOKEN_FILE] say whether these are in use.
+ * 0 or an exit status. */
 int follow_options_take(struct client *c, struct follow_options *out);
 /* Reads the file again, if there is one. After a failure, all stays as it was. */
 int follow_options_reread(struct follow_options *opt);
