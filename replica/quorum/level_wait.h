@@ -3,8 +3,8 @@
  *
  * The raise goes through the log. After a power failure each member's database is at another index,
  * and all have to apply the entries after it by the old rules. */
-#ifndef QFS_REPLICA_LEVEL_WAIT_H
-#define QFS_REPLICA_LEVEL_WAIT_H
+#ifndef QFS_REPLICA_QUORUM_LEVEL_WAIT_H
+#define QFS_REPLICA_QUORUM_LEVEL_WAIT_H
 
 #include <stdatomic.h>
 

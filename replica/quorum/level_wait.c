@@ -1,4 +1,4 @@
-#include "replica/level_wait.h"
+#include "replica/quorum/level_wait.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
