@@ -23,7 +23,7 @@ spec:
       enableServiceLinks: false
       containers:
         - name: member
-          image: registry.example/quorumfs:0.11.0
+          image: registry.example/quorumfs:0.12.0
           env:
             - {name: ROLE, value: standby}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}

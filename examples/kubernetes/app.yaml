@@ -18,7 +18,7 @@ spec:
       initContainers:
         - name: follow
           restartPolicy: Always # this makes it a sidecar
-          image: registry.example/quorumfs:0.11.0
+          image: registry.example/quorumfs:0.12.0
           command: [quorumfs, follow, conf, /config/live, --state, /config/.state, --token-file, /etc/quorumfs/token]
           args:
             - --check

@@ -88,7 +88,7 @@ spec:
           labelSelector: {matchLabels: {app: quorumfs-member}}
       containers:
         - name: member
-          image: registry.example/quorumfs:0.11.0
+          image: registry.example/quorumfs:0.12.0
           env:
             - {name: ROLE, value: server}
             - {name: STATEFULSET, value: "quorumfs"}

@@ -17,7 +17,7 @@ spec:
       tolerations: [{operator: Exists}]
       containers:
         - name: reader
-          image: registry.example/quorumfs:0.11.0
+          image: registry.example/quorumfs:0.12.0
           command: [sh, -c, 'hostname "$NODE"; exec /entrypoint.sh'] # the reader gets that name
           env:
             - {name: ROLE, value: reader}

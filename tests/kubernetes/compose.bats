@@ -25,7 +25,7 @@ setup_file() {
         'log_driver = "k8s-file"' '[engine]' 'events_logger = "none"' 'runtime = "runc"' >"$CONTAINERS_CONF"
     mkdir -p /mnt/quorumfs/{a,b,c}
     podman load -qi "$WORLD/image/image.tar"
-    podman tag registry.example/quorumfs:0.11.0 localhost/quorumfs
+    podman tag registry.example/quorumfs:0.12.0 localhost/quorumfs
 }
 
 teardown_file() {

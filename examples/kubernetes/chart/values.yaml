@@ -1,6 +1,6 @@
 # See "man quorumfs-kubernetes" for the tasks.
 
-image: registry.example/quorumfs:0.11.0
+image: registry.example/quorumfs:0.12.0
 imagePullSecrets: [] # like [{name: registry}]
 
 # 3 members tolerate the loss of one, and 5 of two. You can change this at any time.
