@@ -36,6 +36,10 @@ packages_of_ci=(libhttp-parser-dev liblz4-dev linux-libc-dev-arm64-cross linux-l
     qemu-system-x86 xfsprogs btrfs-progs prometheus nginx faketime iptables psmisc mmdebstrap
     golang-go nodejs default-jre-headless ca-certificates-java gawk mawk patchelf nftables vsftpd
     ansible-core sudo haproxy tinyproxy-bin lld ripgrep tinycdb tdb-tools gdbmtool mmdb-bin)
+# For the table of real programs. Servers whose packages would start them are only unpacked.
+packages_of_ci+=(uwsgi-core gunicorn clang libc++-dev pv mbuffer rclone unison rdiff-backup zip unzip
+    ed emacs-nox joe mg moreutils liblockfile-bin lockfile-progs procmail daemontools python3-filelock
+    ruby php-cli lua5.4 tcl entr logrotate openssh-client)
 if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
     packages_of_ci+=(libfuse2 libraft-dev clang-tidy-22)
 else
@@ -130,7 +134,7 @@ prepare() {
     tests/etcd/newer.sh >/dev/null
     tests/lib/userland.sh uutils >/dev/null
     ! command -v micromamba >/dev/null || tests/lib/userland.sh conda >/dev/null
-    tests/lib/unpacked.sh fips myhostname recipes >/dev/null
+    tests/lib/unpacked.sh fips myhostname recipes servers >/dev/null
     grep -qx VERSION_CODENAME=bookworm /etc/os-release || unpack_old_libraft
 }
 

@@ -14,6 +14,7 @@ declare -A recipes=( # the suite, and the packages
     [myhostname]='bookworm libnss-myhostname'
     [old-libraft]='bookworm libraft2'
     [recipes]='bookworm sudo cron openssh-server openssh-client libwrap0 libnsl2 postfix libicu72'
+    [servers]='bookworm lighttpd webfs mini-httpd prometheus-node-exporter'
     [watchdog]='trixie python3-pytest python3-pytest-timeout python3-pluggy python3-iniconfig python3-packaging'
 )
 declare -A sources=([watchdog]=python-watchdog) # a source package of that suite, which goes to source/

@@ -4,6 +4,7 @@
 #
 #   uutils   the Rust coreutils of Debian 13
 #   conda    GNU coreutils 9.11 and PowerShell, from conda-forge; it needs micromamba
+#   clients  Traefik, CoreDNS, kube-apiserver and kubectl, likewise
 set -euo pipefail
 # shellcheck source=tests/guest/cache.bash
 . "$(dirname "$0")/../guest/cache.bash"
@@ -26,6 +27,12 @@ make_uutils() {
 
 make_conda() {
     micromamba create -q -y -p "$PWD/env" --override-channels -c conda-forge coreutils=9.11 powershell
+    mv env/* "$1"
+}
+
+make_clients() {
+    micromamba create -q -y -p "$PWD/env" --override-channels -c conda-forge traefik coredns \
+        kubernetes-server kubernetes-client
     mv env/* "$1"
 }
 
