@@ -57,7 +57,7 @@ RISKS = (
     "cluster/killed(-(one|two)-old)?",
     "cluster/upgrade",
     "cluster/rolling",
-    "releases/data(-.*)?",
+    "releases/(data-.*|again)",
     "sim/(three|five|one_grows|reads|locks|sick)-long",
     "model/.*-long",
     "tokens/(worlds|tokens|requests|faults)(-slow)?",

@@ -28,8 +28,8 @@ done
 packages_of_quick=(libcmocka-dev)
 packages_of_mounts=(bats attr inotify-tools iproute2 netbase util-linux mount procps e2fsprogs
     python3 python3-hpack curl jq etcd-client openssl strace git rsync vim nano sqlite3 busybox)
-# Earlier releases need http-parser, lz4 and libraft 0.15.
-packages_of_ci=(libhttp-parser-dev liblz4-dev linux-libc-dev-arm64-cross linux-libc-dev-amd64-cross
+# Release 0.11.0 needs libgit2.
+packages_of_ci=(libgit2-dev linux-libc-dev-arm64-cross linux-libc-dev-amd64-cross
     etcd-server python3-etcd3 python3-lmdb python3-yaml python3-fusepy
     clang-format shellcheck shfmt black mypy pyflakes3 lintian dpkg-dev file
     man-db groff-base bash-completion zsh fish make patch systemd libarchive-tools cpio xz-utils
@@ -40,18 +40,16 @@ packages_of_ci=(libhttp-parser-dev liblz4-dev linux-libc-dev-arm64-cross linux-l
 packages_of_ci+=(uwsgi-core gunicorn clang libc++-dev pv mbuffer rclone unison rdiff-backup zip unzip
     ed emacs-nox joe mg moreutils liblockfile-bin lockfile-progs procmail daemontools python3-filelock
     ruby php-cli lua5.4 tcl entr logrotate openssh-client)
+packages_of_releases=(libhttp-parser-dev liblz4-dev) # only the hunt builds those before 0.11.0
 if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
-    packages_of_ci+=(libfuse2 libraft-dev clang-tidy-22)
+    packages_of_ci+=(libfuse2 libraft2 clang-tidy-22)
+    packages_of_releases+=(libraft-dev)
 else
     packages_of_ci+=(libfuse2t64 binutils-gold)
 fi
 packages_of_hunt=(clang-22 libclang-rt-22-dev gcc-aarch64-linux-gnu libc6-dev-arm64-cross
     apache2 bind9 bind9-utils dnsmasq-base buildah podman podman-compose
     netavark aardvark-dns containerd runc containernetworking-plugins openssh-client secilc)
-
-# The earlier releases that tests run. A compiler beside the tests would slow their daemons down.
-releases_of_ci=(23266ff0 2eae02ab 2d7ecfd9 3cb3e58f 60e9f7e9 ff248f68 0150585)
-releases_of_hunt=(c1222c0e f644c60 ff3bf84 da2453e 92a5e81 d69fadb 5760ea9)
 
 root=$(cd "$(dirname "$0")/.." && pwd)
 build=$(realpath -m -- "${BUILD_DIR:-$root/build}")
@@ -114,11 +112,8 @@ build() { # build PRESET: it stops at the first warning
     cmake --build "$build/$1" -j "$(nproc)"
 }
 
-# Only Debian 12 can install libraft 0.15. Earlier releases are built with it, and its loader has to
-# read the logs that this one writes.
+# Only Debian 12 can install libraft 0.15. Its loader has to read the logs that this program writes.
 unpack_old_libraft() {
-    export QFS_OLD_LIBRAFT=$build/libraft-0.15
-    fs/package/libraft.sh "$QFS_OLD_LIBRAFT" "$(dpkg --print-architecture)" bookworm
     LD_LIBRARY_PATH=$(echo "$(tests/lib/unpacked.sh old-libraft)"/usr/lib/*-linux-*)
     export LD_LIBRARY_PATH
 }
@@ -138,13 +133,23 @@ prepare() {
     grep -qx VERSION_CODENAME=bookworm /etc/os-release || unpack_old_libraft
 }
 
-build_releases() {
-    local commit
-    echo "== build earlier releases"
-    for commit; do
-        tests/lib/release.sh "$commit" >/dev/null ||
-            die "the release $commit cannot be built. A shallow clone needs: git fetch --unshallow"
-    done
+# build_release [COMMIT]: by default the release before. A compiler beside the tests would slow their
+# daemons down.
+build_release() {
+    echo "== build the release ${1:-before}"
+    tests/lib/release.sh "$@" >/dev/null ||
+        die "the release ${1:-before} cannot be built. A shallow clone needs: git fetch --unshallow"
+}
+
+# The hunt lets each release write its data again. The oldest ones are built with libraft 0.15.
+build_all_releases() {
+    local commit commits
+    if ! grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
+        export QFS_OLD_LIBRAFT=$build/libraft-0.15
+        fs/package/libraft.sh "$QFS_OLD_LIBRAFT" "$(dpkg --print-architecture)" bookworm
+    fi
+    commits=$(cut -d' ' -f2 tests/releases/stored/versions)
+    for commit in $commits; do build_release "$commit"; done
 }
 
 logs=() summaries=() failed=
@@ -194,14 +199,14 @@ basic() {
 ci() {
     prepare
     trap wait EXIT
-    build_releases "${releases_of_ci[@]}" & # they have the processors while downloads wait
-    local releases=$!
+    build_release & # it has the processors while downloads wait
+    local release=$!
     build quick
     build asan
     # The guest's test reports a failure of these two.
     { tests/guest/kernel.sh 6.1 && tests/guest/root.sh; } >/dev/null 2>&1 || true
     tests/services/container.sh archive >/dev/null
-    wait "$releases"
+    wait "$release"
     # By default, a process touches 256 MB of new pages before it reuses freed memory.
     export ASAN_OPTIONS=quarantine_size_mb=16:${ASAN_OPTIONS:-}
     run_tests asan -LE 'slow|long'
@@ -212,10 +217,10 @@ ci() {
 hunt() {
     local preset presets
     [[ $1 =~ ^[0-9]*\.?[0-9]+$ ]] || die "\"$1\" is neither once nor a number of hours, like 1 or 0.5"
-    prepare "${packages_of_hunt[@]}"
+    prepare "${packages_of_releases[@]}" "${packages_of_hunt[@]}"
     presets=$(tests/hunt.py presets)
     for preset in $presets; do build "$preset"; done
-    build_releases "${releases_of_ci[@]}" "${releases_of_hunt[@]}"
+    build_all_releases
     tests/kubernetes/image.sh prepare
     tests/lib/unpacked.sh fsnotify watchdog >/dev/null
     tests/services/container.sh archive >/dev/null
@@ -223,9 +228,9 @@ hunt() {
 }
 
 hunt_once() {
-    prepare
+    prepare "${packages_of_releases[@]}"
     build dev
-    build_releases "${releases_of_ci[@]}" "${releases_of_hunt[@]}"
+    build_all_releases
     tests/lib/unpacked.sh fsnotify watchdog >/dev/null
     tests/services/container.sh archive >/dev/null
     exec tests/hunt.py once "$build" "$jobs"

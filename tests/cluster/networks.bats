@@ -3,39 +3,9 @@ load ../lib/harness
 load ../lib/netns
 load ../lib/machines
 load ../lib/hosts
+load ../releases/stored
 teardown() { hosts_end; }
 
-# families FAMILY...: one machine for each word. Machine N has 10.77.0.N (4), fd77::N (6), or both
-# (46), and every /etc/hosts says so.
-families() {
-    local id lines=('127.0.0.1 localhost' '::1 localhost')
-    machines_file $#
-    for id in $(seq $#); do
-        if [[ ${!id} == *4* ]]; then
-            lines+=("10.77.0.$id host$id")
-        else
-            at "$id" ip -4 address flush dev eth0
-        fi
-        if [[ ${!id} == *6* ]]; then
-            lines+=("fd77::$id host$id")
-            at "$id" ip address add "fd77::$id/64" dev eth0 nodad
-        fi
-    done
-    echo 'multi on' >"$QFS_ROOT/host.conf"
-    for id in $(seq $#); do
-        printf '%s\n' "${lines[@]}" >"$QFS_ROOT/hosts$id"
-        at "$id" mount --bind "$QFS_ROOT/host.conf" /etc/host.conf
-    done
-}
-
-resolves() { # resolves N NAME [ADDRESS...]: what /etc/hosts of machine N says of that name
-    local others address
-    others=$(grep -vw "$2" "$QFS_ROOT/hosts$1")
-    echo "$others" >"$QFS_ROOT/hosts$1"
-    for address in "${@:3}"; do echo "$address $2" >>"$QFS_ROOT/hosts$1"; done
-}
-
-listens_at() { at "$1" ss -Hltn | awk '{ print $4 }' | sort | paste -sd' '; }
 restart() { machine_stop 1 && on 1 mount DIR MNT "$@"; }
 has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)" ]; }
 
@@ -147,23 +117,16 @@ has_settled() { [ -n "$(at "$1" ip -6 address show dev eth0 "${@:2}" -tentative)
     same "those for a name on loopback" "$(listens_at 2)" 0.0.0.0:7400
 }
 
-# bats test_tags=long
+# bats test_tags=slow
 @test "after an upgrade, members and readers listen where 0.5.0 did" {
-    local old id before=()
-    families 46 46 46 46
-    old=$("$QFS_LIB/release.sh" c1222c0e)
-    at 1 ip address add 198.51.100.1/24 dev eth0
-    resolves 1 host1 10.77.0.1 198.51.100.1
-    resolves 3 host3 127.0.1.1
-    QUORUMFS=$old first_member
-    QUORUMFS=$old on 2 init DIR --listen 10.77.0.2
-    QUORUMFS=$old on 3 init DIR --listen host3
-    QUORUMFS=$old on 4 init DIR --listen host4 --join "$(QUORUMFS=$old on 1 invite MNT --reader)"
-    for id in 2 3 4; do QUORUMFS=$old on "$id" mount DIR MNT; done
-    for id in 1 2 3 4; do before[id]=$(listens_at "$id"); done
+    local id before
+    families_of_upgrade
+    cd "$QFS_ROOT"
+    unpack sockets-0.5.0
+    mapfile -t -O 1 before <sockets
     same "0.5.0" "${before[*]}" '10.77.0.1:7400 10.77.0.2:7400 0.0.0.0:7400 [fd77::4]:7400'
     for id in 1 2 3 4 1 2 3 4; do
-        machine_stop "$id"
+        if at "$id" mountpoint -q "$QFS_ROOT/m$id"; then machine_stop "$id"; fi
         on "$id" mount DIR MNT
         same "the sockets of host$id" "$(listens_at "$id")" "${before[id]}"
     done

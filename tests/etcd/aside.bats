@@ -4,6 +4,7 @@
 load ../lib/harness
 load ../lib/cluster
 load ../lib/api
+load ../releases/stored
 
 setup_file() { api_file; }
 teardown_file() { unmount_file; }
@@ -86,16 +87,10 @@ await_sweep() {
 
 # bats test_tags=slow
 @test "a file that has stepped aside under 0.8.0 comes back after the upgrade" {
-    local old
-    old=$("$QFS_LIB/release.sh" 2d7ecfd9)
-    cd /
     daemon_stop
-    rm -r "$DIR" # that release does not know the level of a new tree
-    QFS_FAILPOINTS=0 QUORUMFS=$old daemon_start
-    mkdir "$T" && echo value >"$T/f"
-    ctl lock "$K/f" true
-    [ -d "$T/f" ]
-    daemon_stop
-    daemon_start
-    comes_back f
+    rm -r "$DIR"
+    unpack aside-0.8.0
+    DIR=$QFS_ROOT/data daemon_start
+    wait_until 30 test -f "$MNT/old/f"
+    holds "$MNT/old/f" 'value\n'
 }

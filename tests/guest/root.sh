@@ -8,7 +8,7 @@ set -euo pipefail
 . "$(dirname "$0")/root.bash"
 
 # What the program and the tests use. What these packages depend on comes with them.
-wanted=(bash dash coreutils diffutils findutils grep sed mawk gzip tar hostname debianutils
+wanted=(bash dash coreutils diffutils findutils grep sed mawk gzip xz-utils tar hostname debianutils
     bsdutils libc-bin ncurses-base netbase util-linux mount procps iproute2 e2fsprogs attr fuse3 bats busybox
     inotify-tools git make patch rsync vim strace perl openssl curl sqlite3 cpio libarchive-tools
     systemd python3 python3-yaml python3-etcd3 python3-hpack python3-lmdb etcd-client etcd-server

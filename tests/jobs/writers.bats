@@ -257,17 +257,16 @@ end_session() { # while the daemon is away
 }
 
 # bats test_tags=slow
-@test "0.7.0 drops the saved writes, and the way forward does not bring them back" {
+@test "the saved writes outlive the way back to the release before, and the way forward" {
     local old
-    old=$("$QFS_LIB/release.sh" 3cb3e58f)
+    old=$("$QFS_LIB/release.sh")
     upgrade_from "$old"
     put "$T/f" old
-    may_drop
     A open 3 "$T/f" wt
     A write 3 new
     QFS_TEST_FAILPOINTS='' QUORUMFS=$old restart HUP
     restart HUP
-    A fails ESTALE close 3
-    holds "$T/f" old
+    A close 3
+    holds "$T/f" new
     end_upgrade
 }

@@ -11,6 +11,46 @@ hosts_end() {
     machines_file_end && return $rc
 }
 
+# families FAMILY...: one machine for each word. Machine N has 10.77.0.N (4), fd77::N (6), or both
+# (46), and every /etc/hosts says so.
+families() {
+    local id lines=('127.0.0.1 localhost' '::1 localhost')
+    machines_file $#
+    for id in $(seq $#); do
+        if [[ ${!id} == *4* ]]; then
+            lines+=("10.77.0.$id host$id")
+        else
+            at "$id" ip -4 address flush dev eth0
+        fi
+        if [[ ${!id} == *6* ]]; then
+            lines+=("fd77::$id host$id")
+            at "$id" ip address add "fd77::$id/64" dev eth0 nodad
+        fi
+    done
+    echo 'multi on' >"$QFS_ROOT/host.conf"
+    for id in $(seq $#); do
+        printf '%s\n' "${lines[@]}" >"$QFS_ROOT/hosts$id"
+        at "$id" mount --bind "$QFS_ROOT/host.conf" /etc/host.conf
+    done
+}
+
+resolves() { # resolves N NAME [ADDRESS...]: what /etc/hosts of machine N says of that name
+    local others address
+    others=$(grep -vw "$2" "$QFS_ROOT/hosts$1")
+    echo "$others" >"$QFS_ROOT/hosts$1"
+    for address in "${@:3}"; do echo "$address $2" >>"$QFS_ROOT/hosts$1"; done
+}
+
+listens_at() { at "$1" ss -Hltn | awk '{ print $4 }' | sort | paste -sd' '; }
+
+# The machines of releases/stored/sockets-0.5.0. The name host1 has two addresses.
+families_of_upgrade() {
+    families 46 46 46 46
+    at 1 ip address add 198.51.100.1/24 dev eth0
+    resolves 1 host1 10.77.0.1 198.51.100.1
+    resolves 3 host3 127.0.1.1
+}
+
 # on N WORD...: quorumfs on machine N. DIR and MNT stand for its data directory and its mount.
 on() {
     local id=$1 words=("${@:2}")

@@ -1,9 +1,9 @@
 #!/bin/bash
 # release.sh [COMMIT]: builds the program of an earlier release, once for each build directory or QFS_RELEASE_CACHE, and prints its path. The source comes from the history
-# of this repository. The default is the release before this one. Status 3: there is no such history (a tarball, a shallow clone).
+# of this repository. The default is the release before this one: the last in releases/stored/versions. Status 3: there is no such history (a tarball, a shallow clone).
 set -euo pipefail
-commit=${1:-e5b3edb0} # 0.11.0
 root=$(cd "$(dirname "$0")/../.." && pwd)
+commit=${1:-$(awk 'END { print $2 }' "$root/tests/releases/stored/versions")}
 cache=${QFS_RELEASE_CACHE:-${QFS_TESTBIN:?names the directory of the test programs}/../releases}
 build=$(realpath -m "$cache/$commit")
 program=$build/fs/quorumfs

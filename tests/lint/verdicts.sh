@@ -8,7 +8,7 @@ unset BUILD_DIR JOBS TESTS PRESETS "${!GIT_@}"
 tmp=$(mktemp -d)
 trap 'rm -r "$tmp"' EXIT
 cd "$1"
-cp --parents CMakePresets.json tests/{run.sh,hunt.py,expected-skips,lib/skips.sh} "$tmp"
+cp --parents CMakePresets.json tests/{run.sh,hunt.py,expected-skips,lib/skips.sh,releases/stored/versions} "$tmp"
 cd "$tmp"
 
 # Nothing is installed, fetched or mounted.
@@ -36,7 +36,7 @@ add_tests(slow slow/a)
 add_tests(long power/cuts crash/a cluster/killed cluster/upgrade cluster/rolling sim/three-long
     model/a-long tokens/worlds fault/space cluster/linear-timed cluster/lockstorm fault/gray
     services/patch_day-timed jobs/events cluster/nat-timed cluster/behind-timed cluster/links-timed
-    cluster/linear-one-old releases/data)
+    cluster/linear-one-old releases/again)
 END
 export GIT_CONFIG_GLOBAL=/dev/null
 git init -q

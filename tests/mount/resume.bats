@@ -122,21 +122,18 @@ is_killed() { actor_signal "$1" KILL; }
 }
 
 # bats test_tags=slow
-@test "the way back to 0.7.0 loses the locks, and the way forward revives none" {
+@test "locks outlive the way back to the release before, and the way forward" {
     local old
-    old=$("$QFS_LIB/release.sh" 3cb3e58f)
+    old=$("$QFS_LIB/release.sh")
     upgrade_from "$old"
     echo old >"$MNT/$LOCKED"
     each_kind A starts_holding
     QFS_FAILPOINTS=0 QUORUMFS=$old restart HUP
-    has_lost A_flock
-    each_kind B starts_holding
+    each_kind A has_lock
     restart HUP
-    each_kind A has_lost
-    each_kind B has_lost
-    each_kind C starts_holding
+    each_kind A has_lock
     restart KILL
-    each_kind C has_lock
+    each_kind A has_lock
     end_upgrade
 }
 

@@ -2,7 +2,7 @@
 # Mounts the disks of disks.py. The working directory is $QFS_ROOT, with the folders images and
 # shown. DISK_OPTIONS has more options for mount.
 
-disks() { /usr/bin/python3 -B "$BATS_TEST_DIRNAME/disks.py" "$@" 3>&-; }
+disks() { /usr/bin/python3 -B "$QFS_LIB/../power/disks.py" "$@" 3>&-; }
 
 plug_in() { # plug_in FOLDER: mounts each image there on a directory of that name
     local image

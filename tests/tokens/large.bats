@@ -141,26 +141,3 @@ for i in range(int(sys.argv[1]) + 1): os.utime("xy"[i % 2])' "$(</proc/sys/fs/in
     quorumfs follow "$tree" "$etc" --plain --state state --once --reload 'cat a >../loaded'
     holds top/loaded '2\n'
 }
-
-@test "release 0.6.0 delivers the same modes, and each release goes on from the other's state" {
-    local old
-    old=$("$QFS_LIB/release.sh" 60e9f7e9)
-    old_once() { QUORUMFS=$old quorumfs follow "$tree" --plain --once --mode 640 --state state "$@"; }
-    mkdir -m 700 "$tree/closed"
-    echo mine >"$etc/a"
-    old_once "$etc"
-    mkdir -m 777 "$tree/open"
-    follow --mode 640
-    mv "$tree"/{b,closed/b}
-    tick
-    tick
-    kill "$follower"
-    wait "$follower" || true
-    old_once fresh
-    same files "$(view "$etc")" "$(view fresh)"
-    old_once "$etc" --reload false
-    rm "$tree"/{a,closed/b}
-    old_once "$etc"
-    holds "$etc/a" 'mine\n'
-    absent "$etc/closed/b"
-}

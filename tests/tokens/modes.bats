@@ -117,18 +117,6 @@ remember_open_key() {
     same 'when the tree allows it again' "$(permissions key)" 0:644
 }
 
-# bats test_tags=slow
-@test "a mode that 0.8.0 has remembered only narrows, and that release reads the state" {
-    local old
-    old=$("$QFS_LIB/release.sh" 2d7ecfd9)
-    QUORUMFS=$old remember_open_key
-    quorumfs put "$tree/key" secret --mode 600
-    preserving
-    echo 2 >"$tree/conf"
-    QUORUMFS=$old preserving
-    same files "$(<etc/conf) $(permissions conf key)" '2 33:640 0:600'
-}
-
 @test "a rollback that narrows the mode of a restored original says so, once" {
     echo original >etc/conf
     local before
@@ -207,26 +195,6 @@ remember_open_key() {
     once etc --plain
     fails_with 'the reload failed' once etc --plain --mode 644 --reload false
     same permissions "$(permissions conf)" 0:600
-}
-
-# bats test_tags=slow
-@test "an upgrade from 0.7.0 makes no preserved file more readable, and that release reads the state" {
-    local old
-    old=$("$QFS_LIB/release.sh" 3cb3e58f)
-    echo 1 | tee etc/equal "$tree"/{equal,key}
-    chmod 600 etc/equal "$tree/equal"
-    cp -a etc dropped
-    QUORUMFS=$old preserving
-    QUORUMFS=$old once dropped --plain --preserve
-    QUORUMFS=$old once dropped --plain
-    chmod 644 "$tree/equal"
-    chmod 600 "$tree/key"
-    preserving
-    once dropped --plain
-    same upgraded "$(permissions conf equal key ../dropped/conf)" '33:640 0:600 0:600 33:640'
-    echo 2 | tee "$tree"/{conf,key}
-    QUORUMFS=$old preserving
-    same 'back on 0.7.0' "$(<etc/conf) $(permissions conf key)" '2 33:640 0:600'
 }
 
 @test "publish warns when it opens a directory" {
