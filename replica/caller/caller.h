@@ -94,8 +94,7 @@ int token_caller_put(struct token_caller *c, const struct token_caller_put *put,
 int token_caller_lock(struct token_caller *c, struct token_caller_lock *lock, struct buf *why);
 
 /* Sends a request, and writes the reply to `fd`, but for its first line, which `head` gets.
- * QE_BUSY: the member has no memory for it now. QE_NOTSUP: its release takes none. QE_NOSPC: `fd`
- * cannot be written. */
+ * QE_BUSY: the member has no memory for it now. QE_NOSPC: `fd` cannot be written. */
 int token_caller_request(struct token_caller *c, struct store_bytes request, struct buf *head,
                          int fd, struct buf *why);
 

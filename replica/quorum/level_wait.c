@@ -69,8 +69,6 @@ static void describe_wait(struct replica *r, struct buf *out)
         buf_printf(out, "a member at that level: upgrade and start the members first");
     else if (!has_upstream(r))
         buf_printf(out, "a majority of the members, which have to elect a leader");
-    else if (answer == QE_BUSY)
-        buf_printf(out, "all members, since a leader of 0.10.0 raises the level only with all");
     else if (is_catching_up(r))
         buf_printf(out, "its database to catch up");
     else

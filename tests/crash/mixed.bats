@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# This release and 0.10.0 follow each other through a truncation and an install.
+# This release and 0.11.0 follow each other through a truncation and an install.
 # Each starts with what the other one has left after kill -9.
 # bats file_tags=slow
 load ../lib/harness
@@ -7,7 +7,7 @@ load ../lib/cluster
 
 setup() {
     NEW=$QUORUMFS
-    OLD=$("$QFS_LIB/release.sh" 23266ff0)
+    OLD=$("$QFS_LIB/release.sh")
     export CLUSTER_SIZE=3
     root_file
     cd "$QFS_ROOT" || return 1
@@ -78,10 +78,10 @@ follows() { # follows PROGRAM-OF-1 PROGRAM-OF-THE-OTHERS
     first_returns_as "$2"
 }
 
-@test "this release follows 0.10.0" {
+@test "this release follows 0.11.0" {
     follows "$NEW" "$OLD"
 }
 
-@test "0.10.0 follows this release" {
+@test "0.11.0 follows this release" {
     follows "$OLD" "$NEW"
 }

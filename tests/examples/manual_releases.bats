@@ -7,7 +7,7 @@ load ../lib/netns
 load ../lib/machines
 load ../lib/manual
 
-declare -gA COMMITS=([0.4.1]=ff248f68 [0.5.0]=c1222c0e [0.10.0]=23266ff0)
+declare -gA COMMITS=([0.4.1]=ff248f68 [0.5.0]=c1222c0e [0.11.0]='')
 
 # installs RELEASE N...: from now on, `quorumfs` on these machines is that release, or "this" one.
 installs() {
@@ -40,19 +40,27 @@ cluster_of() {
 
 write_app() { types "host1# mkdir -p /mnt/q/app/run && echo 'listen $1;' >/mnt/q/app/site.conf"; }
 
-@test "members and a reader of 0.10.0 are upgraded, a member goes back, and the level is raised" {
+@test "members and a reader of 0.11.0 are upgraded, a member goes back, and the level is raised" {
     local id
-    cluster_of 0.10.0 3
+    needs_failpoints # for the level 7
+    installs 0.11.0 1 2 3 4
+    types 'host1# QUORUMFS_TEST_FIRST_LEVEL=7 "$QFS_ROOT/bin/quorumfs" init /var/lib/quorumfs/q --listen host1' \
+        'host1# systemctl start quorumfs@q'
+    for id in 2 3; do
+        types "host1# quorumfs member add --mount /mnt/q -o join.token && scp join.token host$id:" \
+            "host$id# quorumfs join /var/lib/quorumfs/q join.token" \
+            "host$id# systemctl start quorumfs@q && quorumfs status /mnt/q --wait"
+    done
     types 'host1# quorumfs member add --mount /mnt/q --reader -o join.token && scp join.token host4:' \
         'host4# quorumfs join /var/lib/quorumfs/q join.token && systemctl start quorumfs@q'
     write_greeting hello
     for id in 2 3 1; do upgrade $id; done
-    types 'host1# quorumfs status /mnt/q --readers | grep -F 0.10.0'
+    types 'host1# quorumfs status /mnt/q --readers | grep -F 0.11.0'
     upgrade 4
-    types 'host1# quorumfs status /mnt/q --readers >readers && grep -q host4 readers && ! grep -F 0.10.0 readers'
-    installs 0.10.0 1
+    types 'host1# quorumfs status /mnt/q --readers >readers && grep -q host4 readers && ! grep -F 0.11.0 readers'
+    installs 0.11.0 1
     types releases.md#go-back-to-the-older-release
-    runs 1 0.10.0
+    runs 1 0.11.0
     reads_greeting 1 hello
     installs this 1
     types releases.md#upgrading 'host1# quorumfs config get level | grep -x 8'

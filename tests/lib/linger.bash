@@ -31,7 +31,6 @@ has_ended() { ! process_runs "$1"; }
 upgrade_from() {
     daemon_stop
     mv "$DIR" "$DIR.own"
-    allow_log 'an older release has made this mount'
     QFS_TEST_FAILPOINTS='' QFS_FAILPOINTS=0 QUORUMFS=$1 daemon_start
     restart HUP
     mkdir "$T"

@@ -167,15 +167,16 @@ is_whole_or_absent() { [ ! -e "$MNT/app" ] || diff -r "$S/src" "$MNT/app"; }
 }
 
 # bats test_tags=slow
-@test "a daemon of 0.10.0 is to be restarted, and then serves its own commands and ours" {
+@test "the daemons of 0.11.0 and of this release serve each other's commands" {
     local old
-    old=$("$QFS_LIB/release.sh" 23266ff0) || skip "the history of the repository is not here"
-    allow_log 'an older release has made this mount'
+    old=$("$QFS_LIB/release.sh") || skip "the history of the repository is not here"
     QUORUMFS=$old QFS_FAILPOINTS=0 daemon_start
+    quorumfs put "$MNT/f" v
+    quorumfs publish src "$MNT/gone"
+    quorumfs rm -r "$MNT/gone"
+    absent "$MNT/gone"
+    holds "$MNT/f" v
     "$old" publish src "$MNT/app"
-    ends_with 1 'restart the daemon' quorumfs put "$MNT/f" v
-    ends_with 1 'restart the daemon' quorumfs rm -r "$MNT/app"
-    ends_with 1 'restart the daemon' quorumfs publish src "$MNT/app"
     restart HUP
     quorumfs put "$MNT/f" new
     "$old" put "$MNT/f" old --ttl 1h

@@ -26,6 +26,14 @@ widest() { sed 's/\x1b\[[0-9]*m//g' | tr -d '\r' | wc -L; }
     ends_with 2 'one argument too many' quorumfs publish "$S" "$T/a" "$MNT"
 }
 
+@test "an option may be abbreviated, unless that fits several" {
+    ends_with 2 'write the whole name, --ttl or --timeout or --token-file' quorumfs announce --t=5 up/a v -- true
+    ends_with 2 'write the whole name, --saves or --since' quorumfs log "$MNT" --s 1
+    quorumfs log "$MNT" --si 1
+    ends_with 2 'invite takes no option "--json"' quorumfs invite --members --json
+    ends_with 2 'announce takes no option "--nonsense"' quorumfs announce --nonsense up/a v -- grep --line
+}
+
 @test "PATH and REV go in either order" {
     local first patch
     echo 1 >f && first=$(rev)

@@ -21,17 +21,6 @@ add_vendor() {
     [ ! -e /etc/apt/sources.list ] || mv /etc/apt/sources.list /etc/apt/sources.list.d/debian.list
 }
 
-# On such a machine, the quick start of 0.5.0 has left these files. The user has then installed the
-# system's own libraft.
-add_remains() {
-    apt-get -qq update
-    apt-get -qq install --no-install-recommends libraft-dev
-    printf 'Types: deb\nURIs: file:/srv/vendor\nSuites: bookworm\nComponents: main\n' \
-        >/etc/apt/sources.list.d/quorumfs-libraft.sources
-    printf 'Package: *\nPin: release n=bookworm\nPin-Priority: 50\n' \
-        >/etc/apt/preferences.d/quorumfs-libraft
-}
-
 quick_start() {
     examples/quickstart.sh build
     unshare --net examples/quickstart.sh
@@ -61,10 +50,9 @@ portable() {
     cmake --build --preset portable
 }
 
-rm -rf build/lib{raft,llhttp}-* /etc/apt/*/quorumfs-libraft* # of an earlier run
+rm -rf build/lib{raft,llhttp}-* # of an earlier run
 add_vendor
 before=$(apt_settings)
-[ "$suite" = bookworm ] || add_remains
 quick_start
 [ "$suite" != bookworm ] || portable
 package

@@ -109,12 +109,11 @@ survives_cut() { # survives_cut SEED
     unplug
 }
 
-# The hunt also takes the way back to 0.10.0.
+# The hunt also takes the way back to 0.11.0.
 survives_cuts() { # survives_cuts TYPE SIZE
     local round old
-    ! in_hunt || old=$("$QFS_LIB/release.sh" 23266ff0)
-    ! in_hunt || allow_log 'were readable by all users' # 0.10.0 leaves them so in a directory that exists
-    CLUSTER_INIT_BY=${old:-} cluster_on "$@"
+    ! in_hunt || old=$("$QFS_LIB/release.sh")
+    cluster_on "$@"
     record_a_life
     for round in $(seq "${QFS_CUTS:-10}"); do
         survives_cut "$QFS_SEED.$round"

@@ -1,16 +1,5 @@
-# shellcheck shell=bash disable=SC2034
-# For tests in which earlier releases run beside this one. Each case makes a cluster of its own.
-
-RELEASE_OF_LEVEL_6=ff248f68 # 0.4.1
-RELEASE_TOO_OLD=2eae02ab    # 0.9.0
-RELEASE_BEFORE=23266ff0     # 0.10.0
-
-program_of() {
-    "$QFS_LIB/release.sh" "$1" || fail "release $1 cannot be built: is it in the history of this source?"
-}
-
-# by PROGRAM COMMAND...: runs a function of the harness with that program, which has no failpoints.
-by() { QUORUMFS=$1 QFS_FAILPOINTS=0 "${@:2}"; }
+# shellcheck shell=bash
+# For tests that open what an earlier release has stored. Each case makes a cluster of its own.
 
 enter_own_cluster() { # enter_own_cluster SIZE
     export CLUSTER_SIZE=$1

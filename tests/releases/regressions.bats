@@ -1,31 +1,21 @@
 #!/usr/bin/env bats
-# What worked in an earlier release goes on working. Add each new release to setup_file.
+# What worked in the release before goes on working.
 # bats file_tags=long
 load ../lib/harness
-setup_file() {
-    local commit
-    for commit in ff248f68 c1222c0e 60e9f7e9 3cb3e58f 2d7ecfd9; do # 0.4.1 to 0.8.0
-        "$QFS_LIB/release.sh" $commit ||
-            fail "release $commit cannot be built: is it in the history of this source?"
-    done >"$BATS_FILE_TMPDIR/releases"
-}
-setup() { mapfile -t releases <"$BATS_FILE_TMPDIR/releases"; }
+setup() { old=$("$QFS_LIB/release.sh"); }
 
 compare() { python3 -B "$BATS_TEST_DIRNAME/regressions.py" "$@" 3>&-; }
 
-@test "each script that an earlier release ran right still runs right" {
-    compare "${releases[@]}" "$QUORUMFS"
+@test "each script that the release before ran right still runs right" {
+    compare "$old" "$QUORUMFS"
 }
 
-@test "the comparison finds what 0.5.0 broke" {
-    local name broken=(
-        'retry root bash redirect new remove_and_append'
-        'wait_good owner publish'
-        'team 027 2775 664'
-        'built_stays root mount table'
-        'drop_root name'
-    )
-    run compare "${broken[@]/#/--only=}" "${releases[@]:0:2}"
+@test "the comparison finds a program whose rollback does nothing" {
+    local broken=$BATS_TEST_TMPDIR/quorumfs name='publish_and_roll_back root 022'
+    # shellcheck disable=SC2016
+    printf '#!/bin/sh\n[ "$1" = rollback ] || exec "%s" "$@"\n' "$QUORUMFS" >"$broken"
+    chmod +x "$broken"
+    run compare --only "$name" "$old" "$broken"
     same status "$status" 1
-    for name in "${broken[@]}"; do grep "^REGRESSION $name:" <<<"$output"; done
+    grep "^REGRESSION $name:" <<<"$output"
 }

@@ -53,7 +53,7 @@ CASES = [
     "child_uses_mount,child_gets_own_variable",
 ]
 
-# These passed in an earlier release, and must fail now.
+# These passed in some release, and must fail now.
 CORRECTIONS = {
     "team_secret *": "A content that its owner had closed became readable for others.",
     "wait_good stranger publish": "Any user could confirm a change that ran nowhere. See --trust.",
@@ -129,9 +129,7 @@ def complaint(case: str, passed_on: list[str], now: Result) -> str | None:
     reason = next((why for pattern, why in CORRECTIONS.items() if fnmatch(case, pattern)), None)
     if reason and now.passed:
         return f"NOT CORRECTED {case}: {reason}"
-    if reason:
-        return None if passed_on else f"NEEDLESS CORRECTION {case}: it never passed"
-    if now.passed:
+    if reason or now.passed:
         return None
     if passed_on:
         return f"REGRESSION {case}: it passes on {', '.join(passed_on)}\n{now.output}"

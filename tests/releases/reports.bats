@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# The reports of followers are shown, hidden and stored as in 0.10.0, whichever release the member
+# The reports of followers are shown, hidden and stored as in 0.11.0, whichever release the member
 # and the commands are of. One data directory is served by each release in turn.
 # bats file_tags=slow
 # shellcheck disable=SC2016,SC2153,SC2154,SC2164
@@ -9,7 +9,7 @@ load ../lib/commands
 
 setup_file() {
     local released
-    released=$("$QFS_LIB/release.sh" 23266ff0)
+    released=$("$QFS_LIB/release.sh")
     QUORUMFS=$released cluster_file 1 && allow_log 'parts: |control: '
     install "$released" "$QFS_ROOT/old"
     install "$QUORUMFS" "$QFS_ROOT/new"
@@ -69,13 +69,11 @@ show() {
         sed -E 's/("due_in_seconds": *)[1-9][0-9]*/\1TIME/g'
 }
 
-# show_commands RELEASE MEMBER. Beside a mount of 0.10.0, only its own commands write.
-show_commands() {
-    local token program=(timeout 120 "$QFS_ROOT/$1") writer=(timeout 120 "$QFS_ROOT/$1")
-    [ "$2" = new ] || writer=(timeout 120 "$QFS_ROOT/old")
+show_commands() { # show_commands RELEASE
+    local token program=(timeout 120 "$QFS_ROOT/$1")
     show "${program[@]}" rollout "$M1" --json
-    show "${writer[@]}" rollback "$M1/open/conf" --now -n
-    show as_other "${writer[@]}" rollback "$M1/open/conf" --now -n
+    show "${program[@]}" rollback "$M1/open/conf" --now -n
+    show as_other "${program[@]}" rollback "$M1/open/conf" --now -n
     for token in narrow wide; do
         show "${program[@]}" rollout open --json --token-file "$QFS_ROOT/$token"
         show "${program[@]}" rollback open/conf --now -n --token-file "$QFS_ROOT/$token"
@@ -86,11 +84,11 @@ show_commands() {
 observe() {
     local commands
     for commands in old new; do
-        { show_files && show_commands "$commands" "$1"; } >>"$1.$commands"
+        { show_files && show_commands "$commands"; } >>"$1.$commands"
     done
 }
 
-all_are_as_in_0_10_0() {
+all_are_as_before() {
     local file
     for file in old.new new.old new.new; do diff -u old.old "$file"; done
 }
@@ -101,7 +99,7 @@ withdraw_all() {
     while IFS= read -r name; do printf '%s\n' "$name" >"$M1/.quorum/followers"; done <names
 }
 
-@test "random reports give the outputs and the stored files of 0.10.0" {
+@test "random reports give the outputs and the stored files of 0.11.0" {
     local member round seed=${QFS_SEED:-1} text
     for member in old new; do
         serve_by "$member"
@@ -117,7 +115,7 @@ withdraw_all() {
         serve_by "$member" "$seed"
         observe "$member"
     done
-    all_are_as_in_0_10_0
+    all_are_as_before
     diff -u old.stored new.stored
     for text in 'reason is hidden' 'a secret' $'\tpartial' $'\tlink' 'taken yet' 'edge0'; do
         grep -qF "$text" old.old || fail "no output has \"$text\""
@@ -142,7 +140,7 @@ show_refusal() {
     rm -rf "$dir"
 }
 
-@test "a follower shortens its name and its reason as in 0.10.0" {
+@test "a follower shortens its name and its reason as in 0.11.0" {
     local member commands
     for member in old new; do
         serve_by "$member"
@@ -151,6 +149,6 @@ show_refusal() {
             show_refusal "$commands" 1 open/conf --token-file "$QFS_ROOT/edge" >>"$member.$commands"
         done
     done
-    all_are_as_in_0_10_0
+    all_are_as_before
     same 'the longest report' "$(head -1 old.old | cut -f5- | tr -d '\n' | wc -c)" 1024
 }

@@ -8,19 +8,19 @@ load container
 setup() { container_setup; }
 teardown() { container_teardown; }
 
-judge() { # judge OLD-RELEASE SCRIPT ARGUMENT...
+judge() { # judge SCRIPT ARGUMENT...
     local old
-    old=$("$QFS_LIB/release.sh" "$1")
-    within 800 python3 -B "$BATS_TEST_DIRNAME/$2" "$QFS_ROOT/root" "$CGROUP" "$old" "${@:3}" 3>&-
+    old=$("$QFS_LIB/release.sh")
+    within 800 python3 -B "$BATS_TEST_DIRNAME/$1" "$QFS_ROOT/root" "$CGROUP" "$old" "${@:2}" 3>&-
 }
 
 # bats test_tags=slow
 @test "the units never show an empty tree, and restart the daemon together with its users" {
-    judge 2d7ecfd9 units_judge.py ${QFS_STEP:+"$QFS_STEP"}
+    judge units_judge.py ${QFS_STEP:+"$QFS_STEP"}
 }
 
 # bats test_tags=slow
-@test "one of three machines is upgraded and rebooted" { judge 23266ff0 patch_day.py short; }
+@test "one of three machines is upgraded and rebooted" { judge patch_day.py short; }
 
 # bats test_tags=timed
-@test "a whole patch day needs no attention" { judge 23266ff0 patch_day.py whole; }
+@test "a whole patch day needs no attention" { judge patch_day.py whole; }

@@ -32,7 +32,7 @@ def configure(machine: Machine) -> None:
     drop_in = (NEW if machine.root.name == "host3" else OLD).drop_in
     for name, command in {
         "web": "quorumfs announce --ttl 60s /mnt/q/web/%H up -- sleep infinity",
-        "reloader": "nginx-reload.sh /mnt/q/nginx",
+        "reloader": "quorumfs watch --latest /mnt/q/nginx -- systemctl reload nginx",
         "echos": f"{JOBS} echos",
         "watcher": f"{JOBS} watch",
     }.items():
@@ -85,7 +85,7 @@ class Day:
         if not IS_WHOLE:
             self.first.run("quorumfs config set session-ttl 60s")
         self.first.run("cd /mnt/q && mkdir nginx news echos web")
-        self.first.run("cd /mnt/q && touch nginx/site.conf nginx/required night.lock")
+        self.first.run("cd /mnt/q && touch nginx/site.conf night.lock")
         services = "nginx web reloader echos watcher slow cron"
         self.on_all(lambda m: m.run(f"systemctl enable --now {services}"))
         self.check("morning")
@@ -135,10 +135,7 @@ def upgrade(machine: Machine) -> None:
 def main() -> None:
     name_servers = [NameServer(address) for address in ADDRESSES]
     prepare(IMAGE, OLD, NEW)
-    jobs = Path(__file__).with_name("patch_day_jobs.sh")
-    examples = OLD.source / "examples"  # the services begin before the upgrade
-    for script in (jobs, examples / "nginx-reload.sh", examples / "on-change.sh"):
-        shutil.copy(script, IMAGE / "usr/local/bin")
+    shutil.copy(Path(__file__).with_name("patch_day_jobs.sh"), IMAGE / "usr/local/bin")
     for name in ("chosen", *(f"echos.{host}" for host in HOSTS)):
         (SHARED / name).touch()
     with contextlib.ExitStack() as stack:

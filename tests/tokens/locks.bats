@@ -188,19 +188,15 @@ exits_with() {
     ends_with 3 'do not know this token' stranger lock "$T" --token-file line -- true
 }
 
-@test "at the level of 0.10.0 it is refused, with the way to raise that" {
-    local old
-    old=$("$QFS_LIB/release.sh" 23266ff0) || skip 'this source has no history'
-    "$old" init data --closed yes --listen "127.0.0.1:$(free_port)"
-    for program in "$old" "$QUORUMFS"; do
-        QUORUMFS_ETCD=unix:$S/etcd "$program" serve data >>out 2>&1 3>&- &
-        jobs=("$!")
-        wait_until 60 quorumfs status data
-        [ -e old.token ] || "$old" token create old --read x --mount data -o old.token
-        ends_with 1 'set level 8' quorumfs token update old --lock db --mount data
-        ends_with 1 'set level 8' quorumfs lock db --token-file old.token -- true
-        [ "$program" != "$old" ] || { kill "${jobs[0]}" && wait "${jobs[0]}"; }
-    done
+@test "at level 7 it is refused, with the way to raise that" {
+    needs_failpoints
+    QUORUMFS_TEST_FIRST_LEVEL=7 quorumfs init data --closed yes --listen "127.0.0.1:$(free_port)"
+    QUORUMFS_ETCD=unix:$S/etcd "$QUORUMFS" serve data >>out 2>&1 3>&- &
+    jobs=("$!")
+    wait_until 60 quorumfs status data
+    quorumfs token create old --read x --mount data -o old.token
+    ends_with 1 'set level 8' quorumfs token update old --lock db --mount data
+    ends_with 1 'set level 8' quorumfs lock db --token-file old.token -- true
     quorumfs config set level 8 --mount data
     quorumfs token update old --lock db --mount data
     quorumfs lock db --token-file old.token -- true

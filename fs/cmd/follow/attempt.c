@@ -145,8 +145,6 @@ static int compare_revision(struct follower *f, int64_t rev, enum attempt_kind k
         s->kind->keep_vanished(s, &a->new, &a->k.changes);
     if (!status && kind != ATTEMPT_TO_HOLD && source_compares_all(s) && attempt_keeps_built(f))
         built_filter(&f->mirror, &a->k);
-    if (!status && kind == ATTEMPT_TO_TAKE && a->new.listing)
-        modes_warn_of_closing(a);
     /* New options take the way of a new revision, so that a failed reload undoes them. */
     if (!status && a->k.changes.n == 0 && plain_has_new_options(&f->plain))
         changes_add(&a->k.changes, s->path, CHANGE_CHANGED, S_IFDIR);

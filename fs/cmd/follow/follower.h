@@ -77,7 +77,6 @@ void take_note_all_changed(struct follower *f); /* for the next reload */
 /* The copy lacks the directories above PATH. So this makes `top`, which is PATH's, keep out all
  * users whom those keep out. 0 or an errno. */
 int modes_narrow(const struct follower *f, const struct side *tree, struct stat *top);
-void modes_warn_of_closing(struct attempt *a);
 /* Sets f->warning if a directory of the good copy shuts out users whom --mode lets read. */
 void modes_check_directories(struct follower *f, bool may_log);
 

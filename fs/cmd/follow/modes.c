@@ -66,24 +66,6 @@ int modes_narrow(const struct follower *f, const struct side *tree, struct stat 
     return error;
 }
 
-/* Release 0.5.0 left the directories above a token's paths open in its copies. So an upgrade can
- * lock a service out, although nobody has changed the tree. */
-void modes_warn_of_closing(struct attempt *a)
-{
-    for (size_t i = 0; i < a->k.changes.n; i++) {
-        const struct change *x = &a->k.changes.list[i];
-        struct side_entry e;
-        struct stat was, now;
-
-        if (x->type == S_IFDIR && !side_stat(&a->new, x->path, &e, &now) && e.listed &&
-            e.listed->is_way && !(now.st_mode & S_IXOTH) &&
-            !side_stat(&a->old, x->path, &e, &was) && was.st_mode & S_IXOTH)
-            client_warn("the copy of \"%s\" now keeps other users out, as the tree does; if a "
-                        "service needs the files below, give it chmod o+x in the tree",
-                        *x->path ? x->path : ".");
-    }
-}
-
 /* A directory that was there before the follower has its own mode, and no entry in the manifest. */
 static int find_closed(struct walk *w, const char *name, mode_t type)
 {

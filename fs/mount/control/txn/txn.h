@@ -94,8 +94,6 @@ void txn_fail_at(struct txn *t, uint64_t ino, const char *name, int err, const c
 /* Begins to commit for the caller of `req`. txn_finish is called when the result is known, perhaps
  * before this returns. */
 void txn_commit_start(struct txn *t, fuse_req_t req);
-/* A dry run writes the line "check" to `commit`. False: this write is something else, and has no reply yet. */
-bool txn_answer_check(struct txn *t, fuse_req_t req, const char *data, size_t size);
 
 /* ---- txn_view.c ---- */
 
