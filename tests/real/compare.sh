@@ -1,12 +1,12 @@
 #!/bin/bash
 # compare.sh BUILD [COMMIT [ARGUMENT of bats...]]: runs the table of real programs on the release
-# COMMIT (default: 0.11.0) and on the program in the directory BUILD, and prints the results beside
+# COMMIT (default: the one before) and on the program in the directory BUILD, and prints the results beside
 # those of the peers. By default it runs all rows, the long ones too. It fails if a row fails on BUILD.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 build=$(realpath -e -- "${1:?usage: compare.sh BUILD [COMMIT [ARGUMENT of bats...]]}")
 export QFS_TESTBIN=$build/testbin
-release=$("$here/../lib/release.sh" "${2:-e5b3edb0}")
+release=$("$here/../lib/release.sh" "${2:-}")
 rows=("${@:3}")
 [ ${#rows[@]} != 0 ] || rows=("$here")
 results=$(mktemp -d)
