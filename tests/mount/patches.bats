@@ -47,6 +47,17 @@ print(*random.choices('ab', k=100000), sep='\n')" >"$S/$side/f"
     applies git apply
 }
 
+@test "a new section begins with its own first line, and near changes share a hunk, as in git" {
+    local side
+    mkdir "$S/before" "$S/after"
+    printf '%s\n' old {1..6} old {1..7} 'a {' '}' '' 'c {' '}' >"$S/before/f"
+    printf '%s\n' new {1..6} new {1..7} 'a {' '}' '' 'b {' '}' '' 'c {' '}' >"$S/after/f"
+    make_diff
+    git diff --no-index "$S/before/f" "$S/after/f" >"$S/git" || (($? == 1))
+    for side in diff git; do sed -n '/^@@/,$ { s/ @@.*/ @@/; p }' "$S/$side" >"$S/$side.hunks"; done
+    diff "$S/git.hunks" "$S/diff.hunks"
+}
+
 @test "a file with a NUL is only named" {
     mkdir "$S/before" "$S/after"
     printf 'a\n' >"$S/before/f" && printf 'a\n\0' >"$S/after/f"
