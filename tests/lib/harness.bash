@@ -400,6 +400,7 @@ root_file() {
     cp "$QFS_TESTBIN"/* "$QFS_ROOT/bin/" # where any user may run them
     DIR=$QFS_ROOT/data MNT=$QFS_ROOT/mnt PATH=$QFS_ROOT/bin:$PATH
     printf '%s\n' '^$' 'reads the old content of' >"$QFS_ROOT/allowed" # the second one is about a test's script, not the daemon
+    allow_log 'gave up reading' # that is about a test's program, too
     allow_log 'commit: writes to .* are dropped' # tests kill writers, and check the errors of calls
     # A sanitizer's report is a file, so that it is found whoever made it.
     # In the preset asan, undefined behaviour is an illegal instruction.

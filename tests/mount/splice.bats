@@ -25,6 +25,58 @@ senders() { within 60 python3 "$BATS_TEST_DIRNAME/senders.py" "$@"; }
     daemon_start
 }
 
+at_rest() { within 600 python3 "$BATS_TEST_DIRNAME/at_rest.py" "$MNT" "${T#"$MNT/"}" "$@"; }
+
+@test "no call fails on a file at rest, in the tree and in the views, whatever came before" {
+    needs_whole_sendfile
+    at_rest
+}
+
+@test "nor does one that Yama hides" {
+    needs_whole_sendfile
+    needs_failpoints
+    daemon_stop
+    QUORUMFS_FAILPOINTS=fs.call.forbidden=error daemon_start
+    at_rest
+    daemon_stop
+    daemon_start
+}
+
+@test "a program that gives up beside a writer is named once, and one that goes on is not" {
+    needs_whole_sendfile
+    linux_is_at_least 6.5 || skip "this kernel splices by plain reads"
+    ! linux_is_at_least 7.4 || skip "this kernel splices by plain reads"
+    put f value
+    actor_start A setsid
+    A open 3 f wt
+    A write 3 half
+    same busybox "$(busybox cat f)" value
+    ln -s "$(command -v python3)" "$S/impatient"
+    for _ in 1 2; do
+        fails_with 'Invalid argument' "$S/impatient" -c 'import os
+os.sendfile(os.pipe()[1], os.open("f", os.O_RDONLY), None, 99)'
+    done
+    A close 3
+    expect_log "\(impatient\) gave up reading \"${T#"$MNT"}/f\".*: replace the file by rename"
+    same lines "$(grep -c "gave up reading \"${T#"$MNT"}/" "$MNT.log")" 1
+}
+
+@test "a page in a socket keeps its bytes when the file becomes shorter" {
+    local file
+    needs_whole_sendfile
+    for file in f "$MNT/.quorum/local/${T#"$MNT/"}/f"; do
+        put f 'a long content'
+        within 60 python3 - "$file" <<'END'
+import os, socket, subprocess, sys
+fd, (near, far) = os.open(sys.argv[1], os.O_RDONLY), socket.socketpair()
+count = os.sendfile(near.fileno(), fd, 0, 99)
+subprocess.run([os.environ["QUORUMFS"], "put", "f", "short"], check=True)
+assert os.stat(sys.argv[1]).st_size in (5, 6)
+assert (sent := far.recv(count)) == b"a long content", sent
+END
+    done
+}
+
 @test "a server's sendfile commits nothing and ends no lock" {
     needs_calls
     put f value

@@ -90,6 +90,11 @@ int cursor_read(struct handle *h, size_t size, off_t off, const void **data, siz
 /* Its two halves, for a request that may yet be refused, or use only a part of the bytes. */
 int cursor_get(struct handle *h, size_t size, off_t off, const void **data, size_t *len);
 void cursor_note_read(struct handle *h, off_t off, size_t len);
+/* As cursor_get, for the page of a splice. That may begin before the call's offset, so the start of
+ * the file is no new beginning. `is_repeated`: the caller has not taken the page that it got last.
+ */
+int cursor_get_spliced(struct handle *h, size_t size, off_t off, bool is_repeated,
+                       const void **data, size_t *len);
 /* As cursor_read, for a page. All mappings of a file share its pages, so they show the newest
  * content. */
 int cursor_read_page(struct handle *h, size_t size, off_t off, const void **data, size_t *len);

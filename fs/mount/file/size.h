@@ -19,7 +19,7 @@ enum size_for {
 };
 
 /* The size to put into an answer. `size` is what the caller would be told on its own account. */
-int64_t size_to_tell(struct inode *in, int64_t size, enum size_for whom);
+int64_t size_to_tell(struct fs *fs, struct inode *in, int64_t size, enum size_for whom);
 /* The size that the mappings of a file need, at least `size`. A smaller one would make the kernel
  * drop pages, and end the programs that use them by SIGBUS. */
 int64_t size_of_pages(const struct inode *in, int64_t size);

@@ -64,29 +64,30 @@ bool proc_may_serve(pid_t tid)
 }
 
 /* In the child. O_DIRECT changes nothing else for a file of ours. */
-static bool set_direct(pid_t tgid, int fd, dev_t dev)
+static bool set_direct(pid_t tgid, int fd, dev_t dev, struct statx *stx)
 {
     const long pidfd = syscall(SYS_close_range, 0, ~0U, 0) ? -1 : syscall(SYS_pidfd_open, tgid, 0);
     const int copy = pidfd < 0 ? -1 : (int)syscall(SYS_pidfd_getfd, pidfd, fd, 0);
-    struct statx stx;
 
-    return copy >= 0 && !statx(copy, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &stx) &&
-           makedev(stx.stx_dev_major, stx.stx_dev_minor) == dev &&
+    return copy >= 0 && !statx(copy, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, stx) &&
+           makedev(stx->stx_dev_major, stx->stx_dev_minor) == dev &&
            !fcntl(copy, F_SETFL, fcntl(copy, F_GETFL) | O_DIRECT);
 }
 
 /* A child does it. The close of the copy can be a request, and a daemon that was killed with such a
  * descriptor would wait for its own answer for ever. */
-bool proc_make_direct(pid_t tid, int fd, const char *dev)
+bool proc_make_direct(pid_t tid, int fd, const char *dev, int64_t *size)
 {
     const pid_t tgid = proc_tgid(tid);
     const dev_t number = dev_of(dev);
+    struct statx stx = {0}; /* the child shares it */
     int status = -1;
     /* NOLINTBEGIN(clang-analyzer-*fork): the child makes only system calls */
     const pid_t child = vfork();
 
     if (child == 0)
-        _exit(!set_direct(tgid, fd, number));
+        _exit(!set_direct(tgid, fd, number, &stx));
     /* NOLINTEND(clang-analyzer-*fork) */
+    *size = (int64_t)stx.stx_size;
     return child > 0 && TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) == child && status == 0;
 }
