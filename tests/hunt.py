@@ -71,6 +71,7 @@ RISKS = (
     "fault/gray",
     "services/(patch_day-timed|path_units|watch_suites)",
     "jobs/(events|pairs)",
+    "real/(programs|long)",
 )
 
 # These tests are few and slow, and see what no other test does. One job is theirs, by turns.

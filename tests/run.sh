@@ -37,9 +37,9 @@ packages_of_ci=(libgit2-dev linux-libc-dev-arm64-cross linux-libc-dev-amd64-cros
     golang-go nodejs default-jre-headless ca-certificates-java gawk mawk patchelf nftables vsftpd
     ansible-core sudo haproxy tinyproxy-bin lld ripgrep tinycdb tdb-tools gdbmtool mmdb-bin)
 # For the table of real programs. Servers whose packages would start them are only unpacked.
-packages_of_ci+=(uwsgi-core gunicorn clang libc++-dev pv mbuffer rclone unison rdiff-backup zip unzip
-    ed emacs-nox joe mg moreutils liblockfile-bin lockfile-progs procmail daemontools python3-filelock
-    ruby php-cli lua5.4 tcl entr logrotate openssh-client)
+packages_of_ci+=(uwsgi-core gunicorn clang libc++-dev libc++abi-dev pv mbuffer rclone unison zip unzip
+    rdiff-backup ed emacs-nox joe mg moreutils liblockfile-bin lockfile-progs procmail daemontools
+    python3-filelock ruby php-cli lua5.4 tcl entr logrotate openssh-client)
 packages_of_releases=(libhttp-parser-dev liblz4-dev) # only the hunt builds those before 0.11.0
 if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
     packages_of_ci+=(libfuse2 libraft2 clang-tidy-22)
@@ -85,7 +85,8 @@ install_packages() {
     apt-get -q install -y --no-install-recommends "${missing[@]}"
     # Debian starts services that it installs. The tests need only their programs.
     [ -d /run/systemd/system ] || return 0
-    for p in etcd-server:etcd bind9:named prometheus nginx apache2 haproxy containerd; do
+    for p in etcd-server:etcd bind9:named prometheus nginx apache2 haproxy containerd \
+        logrotate:logrotate.timer php-cli:phpsessionclean.timer; do
         [[ " ${missing[*]} " != *" ${p%:*} "* ]] || systemctl -q disable --now "${p#*:}"
     done
 }
@@ -214,6 +215,12 @@ ci() {
     report tests/expected-skips
 }
 
+fetch_for_hunt() {
+    tests/lib/unpacked.sh fsnotify watchdog >/dev/null
+    ! command -v micromamba >/dev/null || tests/lib/userland.sh clients >/dev/null
+    tests/services/container.sh archive >/dev/null
+}
+
 hunt() {
     local preset presets
     [[ $1 =~ ^[0-9]*\.?[0-9]+$ ]] || die "\"$1\" is neither once nor a number of hours, like 1 or 0.5"
@@ -222,8 +229,7 @@ hunt() {
     for preset in $presets; do build "$preset"; done
     build_all_releases
     tests/kubernetes/image.sh prepare
-    tests/lib/unpacked.sh fsnotify watchdog >/dev/null
-    tests/services/container.sh archive >/dev/null
+    fetch_for_hunt
     exec tests/hunt.py run "$build" "$jobs" "$1"
 }
 
@@ -231,8 +237,7 @@ hunt_once() {
     prepare "${packages_of_releases[@]}"
     build dev
     build_all_releases
-    tests/lib/unpacked.sh fsnotify watchdog >/dev/null
-    tests/services/container.sh archive >/dev/null
+    fetch_for_hunt
     exec tests/hunt.py once "$build" "$jobs"
 }
 

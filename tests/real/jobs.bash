@@ -44,7 +44,7 @@ write_in_place() { cat "$1" >"$B/f"; }
 # keep_writing WAY: it makes the file `enough` after some changes, and ends at the file `stop`.
 keep_writing() {
     local n rounds
-    rounds=$(rounds_of 12 300)
+    rounds=$(rounds_of 12 100)
     for ((n = 0; ; n++)); do
         [ ! -e stop ] || break
         "write_$1" "v$((n % 3))"
@@ -54,14 +54,15 @@ keep_writing() {
     "write_$1" v1
 }
 
-# reads_beside WAY TEXT: each answer is a whole version or a loud error, and the last version arrives.
+# reads_beside WAY WHOLE TEXT: each answer is a whole version or a loud error, and the last version
+# arrives. The writer goes on until six answers have come, and WHOLE whole ones.
 reads_beside() {
     local writer answer whole=0 loud=0 wrong=0
     rm -f enough stop
     keep_writing "$1" &
     writer=$!
-    while process_runs $writer && { [ ! -e enough ] || ((whole + loud + wrong < 6)); }; do
-        case $(answer_of "$2") in
+    while process_runs $writer && { [ ! -e enough ] || ((whole + loud + wrong < 6 || whole < $2)); }; do
+        case $(answer_of "$3") in
         v?) whole=$((whole + 1)) ;;
         loud) loud=$((loud + 1)) ;;
         *) wrong=$((wrong + 1)) ;;
@@ -71,7 +72,7 @@ reads_beside() {
     wait $writer
     ((loud + wrong == 0)) || note "beside a writer ${1/_/ }: $whole whole, $loud loud, $wrong wrong"
     same "wrong answers beside a writer ${1/_/ }" $wrong 0
-    answer=$(answer_of "$2")
+    answer=$(answer_of "$3")
     same "the answer after a writer ${1/_/ }" "$answer" v1
 }
 
@@ -85,14 +86,20 @@ reads() {
         make_versions 70000 70000 70000
         write_by_rename v0
     fi
-    reads_beside by_rename "$1"
-    on_peer || reads_beside in_place "$1"
+    reads_beside by_rename 3 "$1"
+    on_peer || [ -n "${MAPS:-}" ] || reads_beside in_place 0 "$1"
     echo "beside a writer: whole or loud"
 }
 
-# stats_first JOB [ARGUMENT...]: for a program that takes the size by name before it opens the file.
-# That cuts its answers on ext4 too, so the writer keeps the size.
+# stats_first JOB [ARGUMENT...]: for a program that goes by a size that it has taken before the open,
+# or before another fstat. That cuts its answers on ext4 too, so the writer keeps the size.
 stats_first() { STATS_FIRST=1 "$@"; }
+
+# maps JOB [ARGUMENT...]: for a program that maps the file. See "Mapped files" in quorumfs(5).
+maps() {
+    note "not run beside a writer in place: it maps the file, which can then be torn, as on ext4"
+    MAPS=1 "$@"
+}
 
 # copies TEXT: the piece of shell copies the file $1 to $2. That is out of the tree, into it, and within it.
 copies() {
@@ -104,13 +111,104 @@ copies() {
     stat -c 'into the tree and within it: %s bytes, mode %a' "$A/in" "$A/within" | uniq
 }
 
-# serves TEXT: the piece of shell runs a web server for the directory $1, on the port $2 of 127.0.0.1.
-serves() {
-    local port
-    port=$(api_port)
-    spawn bash -c "$1" bash "$A" "$port"
-    wait_until 20 listens_or_ended "$port" $!
-    reads "curl -q --fail --silent --show-error --noproxy '*' http://127.0.0.1:$port/f"
+# ---- Serving ------------------------------------------------------------------------------------
+
+CURL='curl -q --fail --silent --show-error --noproxy 127.0.0.1'
+
+listens_or_ended() { ! port_is_free "$PORT" || has_ended "$1"; } # listens_or_ended PID
+
+# start_server TEXT: the piece of shell runs a server for the directory $1, on the port $2 of 127.0.0.1.
+# PORT is set to that port.
+start_server() {
+    local server
+    PORT=$(api_port)
+    spawn bash -c "$1" bash "$A" "$PORT"
+    server=$!
+    wait_until 20 listens_or_ended $server
+    process_runs $server
 }
 
-listens_or_ended() { ! port_is_free "$1" || has_ended "$2"; } # listens_or_ended PORT PID
+# serves TEXT: as for start_server, and it is a web server.
+serves() {
+    start_server "$1"
+    reads "$CURL http://127.0.0.1:$PORT/f"
+}
+
+# ---- Editing ------------------------------------------------------------------------------------
+
+shows() { wait_until 20 grep -aqF -- "$1" screen || { cat -v screen >&2 && false; }; }
+
+type_keys() { printf %b "$1" >&"$keyboard"; }
+
+# edit_once MEANWHILE TEXT INSERT SAVE QUIT [QUESTION ANSWER]: see `edits`.
+edit_once() {
+    local keyboard editor
+    echo 'workers = 4' >"$B/workers"
+    chmod 640 "$B/workers"
+    touch -d 2020-01-01 "$B/workers" # some editors compare only whole seconds
+    rm -f keys screen
+    mkfifo keys
+    exec {keyboard}<>keys
+    # shellcheck disable=SC2016 # the inner shell expands it
+    TERM=vt100 SHELL=/bin/sh spawn sh -c 'exec script -qefc "$0" /dev/null <keys >screen' \
+        "stty rows 24 cols 200; set -- $A/workers; $2"
+    editor=$!
+    shows workers
+    type_keys "$3"
+    shows '{'
+    echo "while it is open: $(names_in "$B")"
+    "$1"
+    type_keys "$4"
+    if [ "$1" != true ] && [ $# -gt 5 ]; then
+        shows "$6"
+        type_keys "$7"
+    fi
+    wait_until 20 grep -q '{' "$B/workers"
+    type_keys "$5"
+    wait $editor
+    echo "saved: $(cat "$B/workers"), mode $(stat -c %a "$B/workers"), files: $(names_in "$B")"
+}
+
+names_in() { find "$1" -mindepth 1 -printf '%P\n' | LC_ALL=C sort | paste -sd ' '; }
+
+change_workers() { echo 'workers = 8' >"$B/workers"; }
+
+# edits TEXT INSERT SAVE QUIT [QUESTION ANSWER]: the piece of shell opens the file $1 in an editor, on
+# a terminal. The keys INSERT put a "{" before its text. The second time, another member changes the
+# file before the keys SAVE, and an editor that notices this has to ask QUESTION.
+edits() {
+    edit_once true "$@"
+    edit_once change_workers "$@"
+}
+
+# ---- Locking ------------------------------------------------------------------------------------
+
+count_under_lock() { # count_under_lock TEXT DIRECTORY
+    for _ in $(seq "$(rounds_of 3 50)"); do
+        shell "$1" "$2/lock" "n=\$(cat $2/count) && echo \$((n + 1)) >$2/count"
+    done
+}
+
+# locks WAIT TRY: both pieces of shell run the shell command $2 under the lock $1. TRY does not wait.
+locks() {
+    local holder counter
+    status_of "a free lock" shell "$2" "$A/lock" 'touch free'
+    [ -e free ] || return 1
+
+    mkfifo release
+    spawn bash -c "$1" bash "$A/lock" 'touch held && cat release'
+    holder=$!
+    wait_until 20 test -e held
+    status_of "a lock that another member holds" shell "$2" "$B/lock" 'touch twice'
+    absent twice
+    : >release
+    wait $holder
+
+    echo 0 >"$A/count"
+    count_under_lock "$1" "$A" >&2 &
+    counter=$!
+    count_under_lock "$1" "$B" >&2
+    wait $counter
+    same "the count" "$(cat "$A/count")" $((2 * $(rounds_of 3 50)))
+    echo "no update is lost"
+}

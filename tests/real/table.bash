@@ -50,6 +50,7 @@ enter_row() {
 
 leave_row() {
     local rc=0
+    [ -n "${PEER:-}${BATS_TEST_SKIPPED:-}" ] || fail "this case has run no job" || rc=1
     etcd_end
     leave_cluster_test || rc=1
     record "$rc"
@@ -155,23 +156,19 @@ expected_lines() {
     printf %s "${text:1}"
 }
 
-# fail_on SIDE MESSAGE: it also shows what the job has said there.
-fail_on() {
-    tail -n 30 "$S/$1.out" "$S/$1.err" >&2
-    fail "$2"
-}
+show_run() { tail -n 30 "$S/$1.out" "$S/$1.err" >&2; } # show_run SIDE
 
 compare_with() { # compare_with PEER JOB [ARGUMENT...]
     PEER=$1
     shift
     run_on_peer "$@"
     [ "$(sed -n '1d; $p' "$S/peer.out")" = 'exit status 0' ] ||
-        { fail_on peer "the job fails on $PEER, or prints nothing"; return 1; }
+        { show_run peer; fail "the job fails on $PEER, or prints nothing"; return 1; }
     PEER_WORKS=1
     expected_lines >"$S/expected" || return 1
     run_on_quorumfs "$@"
     diff -u --label expected --label quorumfs "$S/expected" "$S/ours.out" >&2 ||
-        fail_on ours "quorumfs differs from $PEER in another way than the row states"
+        { show_run ours; fail "quorumfs differs from $PEER in another way than the row states"; }
 }
 
 # record STATUS: adds the row to QFS_REAL_RESULTS. Tabs separate its name, its peer, the peer's
