@@ -19,7 +19,8 @@ struct user { /* its strings belong to struct users */
     size_t n_groups;   /* at least 1 */
     const char *roles; /* one string after the other; an empty one ends them */
     struct line_place place;
-    struct identity *client; /* the caller's; NULL at first */
+    /* The caller's; NULL at first. The second is for the local clients that have its roles. */
+    struct identity *client, *local_client;
 };
 
 struct users {

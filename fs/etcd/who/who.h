@@ -2,7 +2,10 @@
  *
  * The first of these counts: its token, the common name of its certificate, the credentials of its
  * Unix socket, the setting etcd-user, and the owner of its socket on loopback. While authentication
- * is enabled, only the first two count. */
+ * is enabled, only the first two count.
+ *
+ * A local client is one whose UID the kernel has told. If that is N, and the user `uid=N` has
+ * roles, the client acts by those. */
 #ifndef QFS_FS_ETCD_WHO_H
 #define QFS_FS_ETCD_WHO_H
 
@@ -15,6 +18,7 @@
 struct identity {
     struct api_client is;
     unsigned refs;
+    bool is_local;         /* it stands for local clients, and not for a login or for etcd-user */
     bool incomplete;       /* its groups are being looked up; review_calls tells the end of that */
     bool lacks_groups;     /* that has failed, so its rights are not known */
     bool revoked;          /* its password or ids have changed, or it was deleted */
@@ -49,12 +53,14 @@ void who_close(struct who *who);
 void who_connects(struct api_server *server, int fd, struct caller *out);
 void who_leaves(struct caller *caller);
 /* Whether who_calls should wait for a barrier, since users and roles may have changed elsewhere. */
-bool who_needs_barrier(struct api_server *server, const char *token);
-/* Whether the token, or else the certificate, is that of a user who counts at this moment. */
+bool who_needs_barrier(struct api_server *server, const struct caller *caller, const char *token);
+/* Whether the token, the certificate or the UID is that of a user who counts at this moment. */
 bool who_knows(struct api_server *server, struct caller *caller, const char *token);
 /* The client of a call, with a reference. `token` may be "". 0, or an error for rpc_error_of. */
 int who_calls(struct api_server *server, struct caller *caller, const char *token,
               struct identity **out);
+/* Whether local clients with that UID act by roles. */
+bool who_gives_roles(const struct api_server *server, uint32_t uid);
 /* 0, or why the client's streams have to end. */
 int who_still_counts(const struct api_server *server, const struct identity *client);
 

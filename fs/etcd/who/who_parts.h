@@ -46,6 +46,8 @@ int identity_of_setting(const struct who *who, const char *text, struct identity
 struct identity *identity_of_account(struct api_server *server, uint32_t uid);
 /* NULL: out of memory. The user keeps the reference. */
 struct identity *identity_of_user(const struct who *who, struct user *user);
+/* The same for the local clients that act by the user's roles. */
+struct identity *identity_of_roles(const struct who *who, struct user *user);
 /* The user's roles may have changed. */
 void identity_renew(const struct user *user);
 

@@ -286,15 +286,33 @@ static void a_rename_and_a_fetched_database_change_the_users_too(void **state)
 static void a_call_waits_for_changes_of_the_rules_that_its_member_lacks(void **state)
 {
     (void)state;
-    assert_false(who_needs_barrier(&server, "token"));
+    assert_false(who_needs_barrier(&server, &connection, "token"));
     unapplied_key = ino_of(RULES_USERS);
-    assert_true(who_needs_barrier(&server, "token"));
-    assert_false(who_needs_barrier(&server, ""));
+    assert_true(who_needs_barrier(&server, &connection, "token"));
+    assert_false(who_needs_barrier(&server, &connection, ""));
     write_rules(RULES_SWITCH, "");
     for (size_t i = 0; i < RULES_N; i++) {
         unapplied_key = store_name_hash(STORE_ROOT_INO, rules_names[i], strlen(rules_names[i]));
-        assert_true(who_needs_barrier(&server, ""));
+        assert_true(who_needs_barrier(&server, &connection, ""));
     }
+}
+
+static void so_does_that_of_a_local_client_whose_uid_has_a_user(void **state)
+{
+    struct caller local = {.by_socket = identity_new(server.who, 77, 77, NULL, 0)};
+
+    (void)state;
+    local.by_socket->is_local = true;
+    unapplied_key = store_name_hash(STORE_ROOT_INO, ".etcd-roles", strlen(".etcd-roles"));
+    write_rules(RULES_USERS, "uid=78::app:*");
+    assert_false(who_needs_barrier(&server, &local, ""));
+    write_rules(RULES_USERS, "uid=77:::*");
+    assert_true(who_needs_barrier(&server, &local, ""));
+    assert_false(who_knows(&server, &local, ""));
+    write_rules(RULES_USERS, "uid=77::app:*");
+    assert_true(who_needs_barrier(&server, &local, ""));
+    assert_true(who_knows(&server, &local, "")); /* so its keepalives do not wait */
+    who_leaves(&local);
 }
 
 static struct identity *client_with_role(void)
@@ -423,6 +441,7 @@ int main(void)
         TEST(users_count_only_while_no_other_user_can_read_or_change_them),
         TEST(a_rename_and_a_fetched_database_change_the_users_too),
         TEST(a_call_waits_for_changes_of_the_rules_that_its_member_lacks),
+        TEST(so_does_that_of_a_local_client_whose_uid_has_a_user),
         TEST(a_client_loses_its_rights_with_its_roles),
         TEST(a_check_of_a_lease_lasts_a_minute_or_until_the_roles_change),
         TEST(a_mistyped_id_is_not_taken_for_that_of_root),
