@@ -164,9 +164,9 @@ int store_kv_count_events(struct store_reader *r, int64_t rev, int64_t *n); /* o
 /* Whether the user may watch a range now. 0 or QE_ACCES. */
 int store_kv_may_watch(struct store_reader *r, const struct store_user *user,
                        const struct store_range *range);
-/* Makes an event of a range what the user sees of it. To this user, a key that becomes unreadable
- * is deleted. QE_NOENT: the event is left out. QE_PERM: a read of the range is denied at the
- * event's revision. Below level 6 each event that the user may not read gives QE_ACCES. */
+/* Makes an event of a range what the user sees of it. QE_NOENT: the event is left out. QE_PERM: the
+ * user has to list anew, since the key denies the range. QE_AGAIN: the same, unless the key's file
+ * becomes readable. Below level 6 each event that the user may not read gives QE_ACCES. */
 int store_kv_event_for(struct store_reader *r, const struct store_user *user,
                        const struct store_range *range, struct store_kv_event *e);
 
@@ -184,6 +184,22 @@ int store_kv_regrants(struct store_reader *r, int64_t *position, int64_t last_re
 /* QE_PERM: the user may see other keys of the range than before. Else 0. */
 int store_kv_regrant_for(struct store_reader *r, const struct store_user *user,
                          const struct store_range *range, const struct store_kv_regrant *regrant);
+
+struct store_kv_obstacle {
+    uint64_t file;            /* of the key */
+    struct store_attr closed; /* that file, or the highest directory above it that is in the way */
+    bool is_in_own_directory; /* the user owns a directory above `closed` */
+};
+/* Finds a key that keeps the user from reading a range now, or from writing a range of one key. It
+ * looks at the key `suspect` first. QE_NOENT: there is none, or the user is denied the directory of
+ * the whole range. QE_2BIG: `*rows_left` are used up. */
+int store_kv_obstacle(struct store_reader *r, const struct store_user *user,
+                      const struct store_range *range, struct store_bytes suspect, bool writes,
+                      int64_t *rows_left, struct store_kv_obstacle *out);
+/* Who made the last change of an inode. `is_write` is false for a rename or a change of attributes.
+ */
+int store_last_actor(struct store_reader *r, uint64_t ino, struct store_writer *out,
+                     bool *is_write);
 
 int store_kv_lease(struct store_reader *r, int64_t number, struct store_lease *out); /* NOENT */
 int store_kv_key_of(struct store_reader *r, uint64_t ino, struct buf *out); /* NOENT: no key */

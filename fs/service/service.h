@@ -19,6 +19,8 @@ struct service {
     /* These are set only on the FUSE loop. */
     struct fs *mount;
     void (*describe_mount)(struct fs *mount, struct control_facts *out);
+
+    bool for_admin; /* the caller is root or the daemon's user, and may learn any name */
 };
 
 /* Lets a long read end early. */

@@ -148,6 +148,11 @@ entries() { find . -mindepth 1 | wc -l; }
     keys watched_while_hidden
 }
 
+@test "a watcher waits for the files of root's install" {
+    chmod 755 .
+    keys watched_while_installed
+}
+
 @test "the temporary files of sed -i and of editors fail no range" {
     chmod 755 .
     keys saved_by_root

@@ -340,11 +340,32 @@ def watched_while_hidden() -> None:
     shell("(umask 77; echo secret >new); chmod 644 new")
     shell("mkdir -m 700 dir; echo v >dir/f; chmod 755 dir")
     expect("events", [event[1:] for event in watch.events(2)], [("PUT", "new"), ("PUT", "dir/f")])
-    for command in "t=$(mktemp -p .); echo v >$t; mv $t conf", "chmod 711 dir":
+    for command in (
+        "(umask 77; echo secret >other)",
+        "echo more >>other",
+        "rm other",
+        "(umask 77; echo secret >other); rm other",
+        "t=$(mktemp -p .); echo v >$t; mv $t conf",
+        "chmod 711 dir",
+        "echo v >dir/g",
+    ):
         with as_nobody():
             watch = Watch()
         shell(command)
         expect(f"{command} ends the watch", "compact_revision" in watch.next(), True)
+
+
+def watched_while_installed() -> None:
+    """install(1) makes each file with the mode 600, and opens it when it is whole."""
+    first = put(["first"])
+    with as_nobody():
+        watch = Watch()
+    shell("for i in $(seq 20); do install -m 644 first f; done; echo v >last")
+    with as_nobody():
+        late = Watch(start_revision=first + 1)
+    wanted = [("PUT", "f"), ("DELETE", "f")] * 19 + [("PUT", "f"), ("PUT", "last")]
+    for each in watch, late:
+        expect("events", [event[1:] for event in each.events(len(wanted))], wanted)
 
 
 def saved_by_root() -> None:
@@ -530,7 +551,10 @@ def watchers_of_one_range() -> None:
             watches.append((uid, start, Watch(start_revision=start)))
     secret, other = (put(["secret"]), "PUT", "secret"), (put(["open"]), "PUT", "open")
     for uid, start, watch in watches:
-        wanted = other if uid == 65532 or start > secret[0] else secret
+        if uid == 65532:
+            expect("a watcher that may not read", "compact_revision" in watch.next(), True)
+            continue
+        wanted = other if start > secret[0] else secret
         expect(f"the first event of user {uid} from {start}", watch.events(1)[0], wanted)
 
 

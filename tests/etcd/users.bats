@@ -171,7 +171,8 @@ key() { printf %s "${T#"$MNT"}$1" | base64 -w0; }
     done
     put f secret
     install -m 644 /dev/null last
-    for name in "${names[@]}"; do wait_until 30 grep -q "$(key /last)" "$S/$name"; done
+    for name in owner member primary; do wait_until 30 grep -q "$(key /last)" "$S/$name"; done
+    for name in other alone; do wait_until 30 grep -q compact_revision "$S/$name"; done
     rm "$USERS"
     wait "${watchers[@]}"
     same "who was told" "$(cd "$S" && grep -l "$(base64 "$T/f")" "${names[@]}" | xargs)" 'owner member primary'

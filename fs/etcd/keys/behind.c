@@ -65,9 +65,15 @@ static int take_event(void *data, const struct store_kv_event *e)
         all->reading.position = e->position;
         return stop(t, 0);
     }
+    if (e->now.mod_rev != all->reading.last_rev)
+        all->reading.whole_len = all->reading.events.bytes.len;
     all->reading.last_rev = e->now.mod_rev;
     t->rows_left--;
     err = add_event(t, e);
+    if (err == QE_AGAIN && e->now.mod_rev > t->w->next_rev && !all->reading.events.measured) {
+        all->reading.events.bytes.len = all->reading.whole_len; /* those need not wait */
+        return stop(t, e->now.mod_rev - 1);
+    }
     return err || e->position < t->run_last ? err : STORE_KV_STOP;
 }
 
@@ -168,7 +174,9 @@ static void serve_first(struct turn *t, const struct store_kv_span *span)
         leave_round(all, w);
     else if (!all->reading.position && !w->hooks->has_room(w))
         watcher_make_behind(all, w, false);
-    else if ((err = read_runs(t)) != 0 || (t->covered && (err = check_regrants(t)) != 0))
+    else if ((err = read_runs(t)) == QE_AGAIN)
+        watcher_hold(all, w, all->reading.last_rev);
+    else if (err || (t->covered && (err = check_regrants(t)) != 0))
         watcher_fail(all, w, err, all->reading.last_rev + 1);
     else if (t->covered && all->reading.events.measured)
         begin_again(all);

@@ -46,12 +46,15 @@ struct watchers {
         struct interest *touched; /* a list */
     } paused;
     struct watcher *behind; /* a queue of those that wait for the next round */
+    struct watcher *held;   /* a list */
+    struct api_timer release;
     int64_t n_rounds;
     struct round round;
     struct {              /* how far the first of the round has come with its next response */
         int64_t position; /* 0: it has not begun */
         int64_t last_rev; /* of the events that it has */
         struct encoder events;
+        size_t whole_len; /* of the events before last_rev */
         bool is_measured; /* so it may be longer than UNMEASURED_MAX */
     } reading;
 };
@@ -61,9 +64,11 @@ struct watchers {
 int watcher_make_current(struct watchers *all, struct watcher *w);
 /* It goes to the end of the queue, or, without `has_room`, waits for watcher_resume. */
 void watcher_make_behind(struct watchers *all, struct watcher *w, bool has_room);
+/* It falls behind for a moment, since watcher_sees has given QE_AGAIN for an event of `rev`. */
+void watcher_hold(struct watchers *all, struct watcher *w, int64_t rev);
 void watcher_fail(struct watchers *all, struct watcher *w, int err, int64_t floor);
 /* Makes `e` what the watcher gets of it, and takes the work off `rows_left`. QE_NOENT: it gets
- * nothing. Other errors end the watcher. */
+ * nothing. QE_AGAIN: it has to wait for a save to end. Other errors end the watcher. */
 int watcher_sees(struct watchers *all, const struct watcher *w, struct store_kv_event *e,
                  int64_t *rows_left);
 void interest_release(struct watchers *all, struct interest *interest); /* if nobody needs it */

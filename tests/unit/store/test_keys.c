@@ -400,13 +400,14 @@ static void a_watcher_of_deletions_sees_no_secret_that_was_put_just_before(void 
     const struct store_step steps[] = {{.kind = STORE_STEP_PUT, .range.key = B("/d/secret")},
                                        {.kind = STORE_STEP_DELETE, .range.key = B("/d/secret")}};
     struct kit *k = *state;
+    const int hidden = kit_glance(k).level < 8 ? QE_NOENT : QE_PERM;
 
     assert_int_equal(put(k, "/d/secret"), 0);
     give(k, "d", 0, 0, 0755);
     assert_int_equal(run(k, steps, 2), 0);
     assert_int_equal(store_read_begin(k->r, NULL), 0);
     assert_int_equal(store_kv_events(k->r, store_kv_position(k->res.rev), see_deletion, k->r),
-                     kit_glance(k).level < 6 ? QE_ACCES : QE_NOENT);
+                     kit_glance(k).level < 6 ? QE_ACCES : hidden);
     store_read_end(k->r);
 }
 
