@@ -1,10 +1,16 @@
 #!/bin/bash
 # One node of a PostgreSQL cluster on this machine. Patroni keeps the cluster's state in the tree.
 #
-#     install -d -o postgres -m 700 /mnt/q/service /tmp/pg
+#     etcdctl role add patroni
+#     etcdctl role grant-permission patroni readwrite --prefix /service/
+#     etcdctl user add uid=$(id -u postgres) --no-password
+#     etcdctl user grant-role uid=$(id -u postgres) patroni
+#     install -d -o postgres -m 700 /tmp/pg
 #     runuser -u postgres -- examples/patroni.sh /tmp/pg 1 &
 #     runuser -u postgres -- examples/patroni.sh /tmp/pg 2 &
 #     cat /mnt/q/service/demo/leader
+#
+# Run these as root on a member. The first four give postgres the keys below /service/.
 #
 # Usage: patroni.sh DIRECTORY N [HOST:PORT,...]
 #

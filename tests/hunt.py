@@ -72,6 +72,7 @@ RISKS = (
     "services/(patch_day-timed|path_units|watch_suites)",
     "jobs/(events|pairs)",
     "real/(programs|long)",
+    "real/patroni-timed",
 )
 
 # These tests are few and slow, and see what no other test does. One job is theirs, by turns.

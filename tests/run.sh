@@ -35,7 +35,8 @@ packages_of_ci=(libgit2-dev linux-libc-dev-arm64-cross linux-libc-dev-amd64-cros
     man-db groff-base bash-completion zsh fish make patch systemd libarchive-tools cpio xz-utils
     qemu-system-x86 xfsprogs btrfs-progs prometheus nginx faketime iptables psmisc mmdebstrap
     golang-go nodejs default-jre-headless ca-certificates-java gawk mawk patchelf nftables vsftpd
-    ansible-core sudo haproxy tinyproxy-bin lld ripgrep tinycdb tdb-tools gdbmtool mmdb-bin)
+    ansible-core sudo haproxy tinyproxy-bin lld ripgrep tinycdb tdb-tools gdbmtool mmdb-bin
+    patroni python3-etcd postgresql)
 # For the table of real programs. Servers whose packages would start them are only unpacked.
 packages_of_ci+=(uwsgi-core gunicorn clang libc++-dev libc++abi-dev pv mbuffer rclone unison zip unzip
     rdiff-backup ed emacs-nox joe mg moreutils liblockfile-bin lockfile-progs procmail daemontools
@@ -86,7 +87,7 @@ install_packages() {
     # Debian starts services that it installs. The tests need only their programs.
     [ -d /run/systemd/system ] || return 0
     for p in etcd-server:etcd bind9:named prometheus nginx apache2 haproxy containerd \
-        logrotate:logrotate.timer php-cli:phpsessionclean.timer; do
+        logrotate:logrotate.timer php-cli:phpsessionclean.timer patroni postgresql; do
         [[ " ${missing[*]} " != *" ${p%:*} "* ]] || systemctl -q disable --now "${p#*:}"
     done
 }

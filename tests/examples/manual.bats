@@ -189,7 +189,7 @@ renumber() { # renumber OLD_NET NEW_NET
 @test "etcd's API is served to this machine and to another" {
     one_member
     types etcd.md#turn-it-on etcd-api.md#json etcd.md#confine-a-client-to-its-prefix \
-        etcd.md#serve-other-machines
+        etcd.md#patroni etcd.md#serve-other-machines
     same "the key's file" "$(at 1 cat /mnt/q/app/conf)" v2
 }
 
