@@ -72,7 +72,7 @@ def compare(program: str, n_runs: int) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(usage=__doc__)
-    parser.add_argument("program", type=os.path.abspath)
+    parser.add_argument("program", type=lambda path: str(Path(path).resolve()))
     parser.add_argument("--runs", type=int, default=5)
     args = parser.parse_args()
     random.seed(1)

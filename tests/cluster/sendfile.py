@@ -97,6 +97,8 @@ def own(directory: Path) -> Path:
 
 
 def copied_by(program: str | Path, source: Path, target: Path) -> bytes | None:
+    if target.parent == scratch:  # copy_file does not overwrite
+        target.unlink(missing_ok=True)
     status = subprocess.run([program, source, target], stderr=subprocess.DEVNULL).returncode
     return None if status else target.read_bytes()
 
@@ -180,7 +182,7 @@ def check() -> None:
             seen.add(hash(copy))
             if judge(name, copy) != "right" and (copy, way) != (None, "one try"):
                 wrong[f"{way}, {name}"] += 1
-                print(f"{way}: {copy and (len(copy), copy[:30], copy[-30:])}", file=sys.stderr)
+                print(f"{way}: {copy and (len(copy), copy[:30], copy[-30:])!r}", file=sys.stderr)
     print(f"# {wrong.total()} of {amount} copies were wrong; {len(seen)} contents were seen")
     assert not wrong, wrong
     assert len(seen) > 3, "no copy has met a writer"

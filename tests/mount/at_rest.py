@@ -149,7 +149,7 @@ def deleted(file: Path, path: Path, data: bytes) -> Opened:
     yield fd
 
 
-def own_write(file: Path, _: Path, data: bytes) -> Opened:
+def own_write(file: Path, path: Path, data: bytes) -> Opened:
     fd = os.open(file, os.O_RDWR | os.O_CREAT)
     os.pwrite(fd, data, 0)
     yield fd

@@ -25,7 +25,7 @@ senders() { within 60 python3 "$BATS_TEST_DIRNAME/senders.py" "$@"; }
     daemon_start
 }
 
-at_rest() { within 600 python3 "$BATS_TEST_DIRNAME/at_rest.py" "$MNT" "${T#"$MNT/"}" "$@"; }
+at_rest() { within 600 python3 "$BATS_TEST_DIRNAME/at_rest.py" "$MNT" "${T#"$MNT/"}"; }
 
 @test "no call fails on a file at rest, in the tree and in the views, whatever came before" {
     needs_whole_sendfile

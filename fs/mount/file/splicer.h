@@ -7,7 +7,7 @@
 #include "fs/mount/fs.h"
 
 struct splicer {
-    bool is_direct;      /* it has O_DIRECT, so its next call will find no page */
+    bool is_direct;      /* it has read with O_DIRECT, so it finds no more pages */
     bool needs_pages;    /* it has got pages, and could not be given O_DIRECT */
     int64_t kernel_size; /* when it got O_DIRECT; 0: not seen, since no page is read of that size */
     pid_t served;        /* the thread that has got a page since the last plain read; or 0 */

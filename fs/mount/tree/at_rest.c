@@ -68,7 +68,7 @@ bool at_rest_in_tree(const struct handle *h)
     for (const struct handle *o = in->handles; o; o = o->next)
         if (draft_is_pending(&o->draft) || may_splice_older(o, &newest))
             return false;
-    pages_keep_size(h->fs, in->ino, &newest);
+    pages_keep_size(h->fs, in->ino, &newest, in->mapped || !h->splicer.kernel_size);
     return true;
 }
 
@@ -110,6 +110,6 @@ bool at_rest_in_local(struct fs *fs, const struct view_file *f)
     if (!is_newest(fs, ino, f->node, (int64_t)f->version, &newest) ||
         !at_rest_in_view(fs, f, f->version))
         return false;
-    pages_keep_size(fs, ino, &newest);
+    pages_keep_size(fs, ino, &newest, !f->splicer.kernel_size);
     return true;
 }
