@@ -171,10 +171,19 @@ run_tests() { # run_tests PRESET OPTION of ctest...: `report` gives the verdict
 
 count_tests() { cat "$@" | grep -ac '^[0-9/]* Test: ' || true; } # count_tests LOG...
 
+# Prints the processor time of all tests, and the ten that took the most.
+print_dearest() {
+    awk '/^[0-9]+\/[0-9]+ Test: / { test = $3 }
+        /# processor time: [0-9.]+ s$/ { print $(NF - 1), test }' "${logs[@]}" | sort -rn |
+        awk '{ sum += $1 } NR <= 10 { lines = lines sprintf("%8.1f s  %s\n", $1, $2) }
+            END { if (NR) printf "== the tests took %d processor seconds; the dearest:\n%s", sum, lines }'
+}
+
 # report [FILE of expected skips]: it is for a reader who gets only the end of a long output.
 report() {
     local skipped
     [ "$(count_tests "${logs[@]}")" != 0 ] || die "no test of this tier matches \"${TESTS:-}\""
+    print_dearest
     sed -sn '/^The following tests did not run/,$p' "${summaries[@]}" | cat "${logs[@]}" - |
         tests/lib/skips.sh "$@" || failed=yes
     if [ -n "$failed" ]; then

@@ -59,6 +59,9 @@ STEP='exit 77' ends 0 'passed .*; tests skipped: 1$'
 TMPDIR=$tmp/none ends 1 'no directory'
 JOBS=0 ends 1 'JOBS is "0"'
 
+STEP='echo "# processor time: ${#0}.25 s"' ends 0 '^ +6.2 s  slow/a$' ci
+STEP='echo "# processor time: ${#0}.25 s"' ends 0 'the tests took 12 processor seconds' ci
+
 # The second part of CI hides neither a crash nor a skip of the first.
 STEP='[ $0 = slow/a ] || kill -KILL $$' ends 1 '[0-9] - unit/a' ci
 STEP='if [ $0 = unit/a ]; then echo "ok 1 a # skip odd"; else ctest --test-dir ../asan -N; fi' \
