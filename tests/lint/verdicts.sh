@@ -36,7 +36,7 @@ add_tests(slow slow/a)
 add_tests(long power/cuts crash/a cluster/killed cluster/upgrade cluster/rolling sim/three-long
     model/a-long tokens/worlds fault/space cluster/linear-timed cluster/lockstorm fault/gray
     services/patch_day-timed jobs/events cluster/nat-timed cluster/behind-timed cluster/links-timed
-    cluster/linear-one-old releases/again real/long)
+    cluster/linear-one-old releases/again real/long real/patroni-timed)
 END
 export GIT_CONFIG_GLOBAL=/dev/null
 git init -q
