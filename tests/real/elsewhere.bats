@@ -28,7 +28,7 @@ teardown() { record 0; }
 @test "gold, lld and tdb, with shared-mappings = no" { see mount/mappers.bats 'with shared-mappings = no'; }
 @test "Python" { see jobs/whole.bats 'Python'; }
 @test "Node.js" { see jobs/whole.bats 'Node,'; }
-@test "nginx and busybox cat" { see cluster/sendfile.bats 'busybox, Python and nginx copy and serve'; }
+@test "nginx and busybox cat" { see cluster/sendfile.bats 'busybox, Python, cp and nginx'; }
 @test "nginx with /etc/nginx in the tree" { see services/boot.bats 'nginx whose /etc/nginx is in the tree'; }
 @test "Ansible" { see examples/manual_programs.bats 'the play is one revision'; }
 
