@@ -153,15 +153,24 @@ UNSANITIZED int mkdir(const char *path, mode_t mode)
 
 /* The file gets its length, but no blocks. The disk is full only when `hit` says so, and a member
  * reserves some 50 MB at each of the test's thousands of starts. */
-static int fallocate_any(int fd, off_t off, off_t len)
+static int extend(int fd, off_t size)
 {
     struct stat st;
 
+    return fstat(fd, &st) || (st.st_size < size && REAL(ftruncate)(fd, size)) ? -1 : 0;
+}
+
+static int fallocate_any(int fd, off_t off, off_t len)
+{
     if (hit_fd("posix_fallocate", fd))
         return failure;
-    if (fstat(fd, &st) || (st.st_size < off + len && REAL(ftruncate)(fd, off + len)))
-        return errno;
-    return 0;
+    return extend(fd, off + len) ? errno : 0;
+}
+
+/* By this call, a start probes for a quota of the file system. */
+int fallocate64(int fd, int mode, off64_t off, off64_t len)
+{
+    return mode ? REAL(fallocate64)(fd, mode, off, len) : extend(fd, off + len);
 }
 
 #undef posix_fallocate

@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include <cmocka.h>
+#include <xxhash.h>
 
 #include "store/base/err.h"
 #include "tests/fault/store/faults.h"
@@ -367,28 +368,35 @@ static void restore(const char *dir)
     }
 }
 
-/* Nothing but what `restore` has put there: the database, byte by byte, and no log of SQLite's. */
-static bool as_restored(const char *dir)
+/* A digest of the files of a store that is closed. An empty log of SQLite's counts as none. */
+static uint64_t digest_of(const char *dir)
 {
+    static const char *const names[] = {"state-1.db", "state-1.db-wal", "CURRENT"};
     static uint8_t data[FILE_SIZE_MAX];
-    char path[128];
-    struct stat st;
+    uint64_t digest = 0;
 
-    snprintf(path, sizeof path, "%s/state-1.db-wal", dir);
-    if (stat(path, &st) == 0 && st.st_size > 0)
-        return false;
-    for (int i = 0; i < 2; i++) {
-        ssize_t n;
+    for (int i = 0; i < 3; i++) {
+        char path[128];
+        ssize_t n = 0;
         int fd;
 
-        snprintf(path, sizeof path, "%s/%s", dir, files[i].name);
+        snprintf(path, sizeof path, "%s/%s", dir, names[i]);
         fd = open(path, O_RDONLY);
-        n = read(fd, data, sizeof data);
-        close(fd);
-        if (n != (ssize_t)files[i].len || memcmp(data, files[i].data, files[i].len) != 0)
-            return false;
+        if (fd >= 0 && ((n = read(fd, data, sizeof data)) < 0 || n == sizeof data || close(fd)))
+            FAIL("cannot read %s", path);
+        digest = XXH3_64bits_withSeed(data, (size_t)n, digest);
     }
-    return true;
+    return digest;
+}
+
+/* Whether the files are the same as at the last call with `last`, which then has their digest. Faults that follow each other mostly
+ * leave the same bytes, and what comes of those without a fault has to be seen only once. */
+static bool is_as_before(const char *dir, uint64_t *last)
+{
+    const uint64_t before = *last;
+
+    *last = digest_of(dir);
+    return *last == before;
 }
 
 /* What a crash left, under other names, for later. */
@@ -422,14 +430,14 @@ static void use_crashed(const char *dir, long n)
 
 static bool one_day(const char *dir, enum fault_kind kind, long n, bool lasting, bool retry, uint64_t want)
 {
+    static uint64_t after_fault, at_end;
     struct day d = {.dir = dir};
-    bool fired, opened;
+    bool fired;
     int err;
 
     restore(dir);
     faults_arm(kind, n, lasting);
     err = day_open(&d);
-    opened = !err;
     if (!err)
         err = day_go_on(&d);
     if (!err)
@@ -442,7 +450,7 @@ static bool one_day(const char *dir, enum fault_kind kind, long n, bool lasting,
         if (!retry || !d.s || !d.r)
             day_close(&d);
     }
-    if (!opened && !d.s && as_restored(dir)) /* from here on it would be the day of `reference` again; most faults are like that */
+    if (!d.s && is_as_before(dir, &after_fault))
         return fired;
     if (!d.s && store_check(dir, kit_say, NULL, NULL))
         FAIL("damage after error %d", err);
@@ -454,7 +462,7 @@ static bool one_day(const char *dir, enum fault_kind kind, long n, bool lasting,
     if (hash_of(&d) != want)
         FAIL("another hash");
     day_close(&d);
-    if (retry && store_check(dir, kit_say, NULL, NULL))
+    if (retry && !is_as_before(dir, &at_end) && store_check(dir, kit_say, NULL, NULL))
         FAIL("damage in the end");
     return fired;
 }
