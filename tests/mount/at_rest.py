@@ -5,6 +5,7 @@ DIRECTORY is relative to MOUNT. On a tmpfs there are no views, and only the tree
 """
 
 import ctypes
+import fcntl
 import itertools
 import mmap
 import os
@@ -81,7 +82,7 @@ def after_a_read(fd: int) -> bytes:
 
 def with_new_flags(fd: int) -> bytes:
     def send(to: int, _: int) -> int:
-        once("fcntl", fd, 4, os.O_NONBLOCK)  # F_SETFL
+        fcntl.fcntl(fd, fcntl.F_SETFL, os.O_NONBLOCK)
         return once("splice", fd, None, to, None, PIECE, 0)
 
     return through(os.pipe(), send)
@@ -129,6 +130,23 @@ def sent_and_appended(file: Path, path: Path, data: bytes) -> Opened:
     yield os.open(path, os.O_RDONLY)
 
 
+def beside_a_lock(file: Path, path: Path, data: bytes) -> Opened:
+    write(file, b"old")
+    with open(file, "rb") as holder:
+        if txn not in file.parents and lease not in file.parents:
+            fcntl.flock(holder, fcntl.LOCK_EX)
+        else:
+            holder.read(3)
+        yield from new(file, path, data)
+
+
+def beside_a_reader(file: Path, path: Path, data: bytes) -> Opened:
+    write(file, b"old")
+    with open(path, "rb", 0) as reader:
+        assert reader.read(99) == b"old"
+        yield from new(file, path, data)
+
+
 def open_for_writing(file: Path, path: Path, data: bytes) -> Opened:
     write(file, data)
     with open(file, "r+b"):
@@ -174,7 +192,7 @@ def killed_writer(file: Path, path: Path, data: bytes) -> Opened:
 
 
 HISTORIES = [new, sent_and_shortened, sent_and_appended, open_for_writing, mapped, deleted]
-HISTORIES += [own_write, own_fsync, killed_writer]
+HISTORIES += [own_write, own_fsync, killed_writer, beside_a_lock, beside_a_reader]
 
 
 def places() -> Iterator[tuple[Path, Path]]:

@@ -77,6 +77,33 @@ END
     done
 }
 
+@test "a descriptor that has been idle since an older version gets no page of a newer one" {
+    needs_whole_sendfile
+    within 60 python3 - f "$MNT/.quorum/local/${T#"$MNT/"}/f" <<'END'
+import ctypes, mmap, os, socket, subprocess, sys, time
+near, far = socket.socketpair()
+def write(data): subprocess.run(["setsid", "dd", "of=f", "status=none"], input=data, check=True)
+def send(fd, offset): return far.recv(os.sendfile(near.fileno(), fd, offset, 9000))
+def is_cached(fd):
+    found, libc = ctypes.create_string_buffer(1), ctypes.CDLL(None)
+    libc.mmap.restype = ctypes.c_void_p
+    page = ctypes.c_void_p(libc.mmap(None, 1, mmap.PROT_READ, mmap.MAP_PRIVATE, fd, ctypes.c_long(0)))
+    assert libc.mincore(page, 1, found) == 0 == libc.munmap(page, 1)
+    return found.raw[0] & 1
+for path in sys.argv[1:]:
+    write(b"a" * 9000)
+    idle = os.open(path, os.O_RDONLY)
+    assert os.read(idle, 9999) == b"a" * 9000
+    write(b"b" * 9000)
+    assert subprocess.check_output(["busybox", "cat", path]) == b"b" * 9000
+    deadline = time.monotonic() + 30
+    while is_cached(idle):
+        assert time.monotonic() < deadline, "the page stays"
+        os.sched_yield()
+    assert send(idle, 1) in (b"a" * 8999, b"b" * 8999)
+END
+}
+
 @test "a server's sendfile commits nothing and ends no lock" {
     needs_calls
     put f value

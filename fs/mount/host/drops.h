@@ -28,6 +28,7 @@ bool drops_none(struct fs *fs);  /* no drop goes on, so none needs the FUSE loop
 /* As kernel_drop_file. While a truncation of the node waits, it may return before the pages are
  * gone. They go when the truncation has been answered. Not on the FUSE loop. */
 void drops_file(struct fs *fs, fuse_ino_t node);
+void drops_file_soon(struct fs *fs, fuse_ino_t node); /* the same without a wait. Any thread */
 /* As kernel_raise_size, unless a truncation waits, which will set the size. Not on the FUSE loop.
  */
 void drops_raise_size(struct fs *fs, fuse_ino_t node, int64_t size, uint8_t last_byte);

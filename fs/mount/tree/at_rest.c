@@ -1,6 +1,7 @@
 #include "fs/mount/tree/at_rest.h"
 
 #include <assert.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 #include "fs/mount/file/pages.h"
@@ -36,10 +37,21 @@ static bool is_newest(struct fs *fs, uint64_t ino, fuse_ino_t node, int64_t vers
 
 /* ---- In the tree ---- */
 
-static bool may_splice_older(const struct handle *h, const struct store_attr *newest)
+/* One that is for a lock or a mapping, or has been read to its end, has done its job. */
+static bool may_splice_soon(const struct handle *h)
 {
-    return !h->splicer.is_direct && !h->cursor.at_end && cursor_is_behind(h, newest) &&
-           is_young(h->opened_ns);
+    return is_young(h->opened_ns) && !h->n_locks && !h->paged &&
+           (!h->cursor.was_read || h->cursor.in_middle || h->splicer.served);
+}
+
+/* What the open file `h` allows for a page of the newest version. */
+static enum rest rest_beside(const struct handle *h, const struct store_attr *newest)
+{
+    if (draft_is_pending(&h->draft))
+        return REST_NONE;
+    if (h->splicer.is_direct || !cursor_is_behind(h, newest))
+        return REST_FOR_ALL;
+    return may_splice_soon(h) ? REST_NONE : REST_BESIDE_OLDER;
 }
 
 static bool is_alone(const struct handle *h)
@@ -50,26 +62,30 @@ static bool is_alone(const struct handle *h)
     return true;
 }
 
-bool at_rest_in_tree(const struct handle *h)
+enum rest at_rest_in_tree(const struct handle *h)
 {
     const struct content *own = h->cursor.base;
     struct inode *in = h->in;
+    enum rest rest = REST_FOR_ALL;
     struct store_attr newest;
 
     if (splicer_misfits(&h->splicer, h->size))
-        return false;
+        return REST_NONE;
     if (draft_is_pending(&h->draft) || (h->writable && !own)) /* nobody else may find its edits */
-        return is_alone(h);
+        return is_alone(h) ? REST_FOR_ALL : REST_NONE;
     if (!own || (in->program && in->program->id != own->id))
-        return false;
+        return REST_NONE;
     in->spliced = true;
     if (!is_newest(h->fs, in->ino, in->node, own->id, &newest))
-        return false;
-    for (const struct handle *o = in->handles; o; o = o->next)
-        if (draft_is_pending(&o->draft) || may_splice_older(o, &newest))
-            return false;
-    pages_keep_size(h->fs, in->ino, &newest, in->mapped || !h->splicer.kernel_size);
-    return true;
+        return REST_NONE;
+    for (const struct handle *o = in->handles; o && rest != REST_NONE; o = o->next) {
+        const enum rest allowed = rest_beside(o, &newest);
+
+        rest = MIN(rest, allowed);
+    }
+    if (rest != REST_NONE)
+        pages_keep_size(h->fs, in->ino, &newest, in->mapped || !h->splicer.kernel_size);
+    return rest;
 }
 
 /* ---- In views ---- */
@@ -89,27 +105,32 @@ void at_rest_remove_view_file(struct fs *fs, struct view_file *f)
         DL_DELETE(fs->view_files, f);
 }
 
-bool at_rest_in_view(struct fs *fs, const struct view_file *f, uint64_t newest)
+enum rest at_rest_in_view(struct fs *fs, const struct view_file *f, uint64_t newest)
 {
     const struct view_file *o = fs->view_files;
+    enum rest rest = REST_FOR_ALL;
 
     if (f->size >= 0 && (f->version != newest || splicer_misfits(&f->splicer, f->size)))
-        return false;
-    for (int n = 0; o && n < VIEW_FILES_SEARCHED && is_young(o->opened_ns); o = o->next, n++)
-        if (o->node == f->node && o->size >= 0 && o->version != newest && !o->splicer.is_direct &&
-            !o->has_ended)
-            return false;
-    return true;
+        return REST_NONE;
+    for (int n = 0; o && n < VIEW_FILES_SEARCHED; o = o->next, n++) {
+        if (o->node != f->node || o->size < 0 || o->version == newest || o->splicer.is_direct)
+            continue;
+        if (is_young(o->opened_ns) && !o->has_ended)
+            return REST_NONE;
+        rest = REST_BESIDE_OLDER;
+    }
+    return o ? REST_BESIDE_OLDER : rest;
 }
 
-bool at_rest_in_local(struct fs *fs, const struct view_file *f)
+enum rest at_rest_in_local(struct fs *fs, const struct view_file *f)
 {
     const uint64_t ino = fs_number_of(f->node);
     struct store_attr newest;
+    enum rest rest = REST_NONE;
 
-    if (!is_newest(fs, ino, f->node, (int64_t)f->version, &newest) ||
-        !at_rest_in_view(fs, f, f->version))
-        return false;
-    pages_keep_size(fs, ino, &newest, !f->splicer.kernel_size);
-    return true;
+    if (is_newest(fs, ino, f->node, (int64_t)f->version, &newest))
+        rest = at_rest_in_view(fs, f, f->version);
+    if (rest != REST_NONE)
+        pages_keep_size(fs, ino, &newest, !f->splicer.kernel_size);
+    return rest;
 }

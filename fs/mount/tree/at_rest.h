@@ -24,11 +24,17 @@ void at_rest_add_view_file(struct fs *fs, struct view_file *f, fuse_ino_t node, 
                            int64_t size);
 void at_rest_remove_view_file(struct fs *fs, struct view_file *f); /* a zeroed one is ignored */
 
-/* Both are asked of an open file that wants a page. After true, the kernel's pages are dropped at
- * the next commit of the file (file/pages.h). */
-bool at_rest_in_tree(const struct handle *h);
-bool at_rest_in_local(struct fs *fs, const struct view_file *f);
+enum rest {
+    REST_NONE,         /* the file is being changed */
+    REST_BESIDE_OLDER, /* an idle open file shows an older version, so the page must not stay */
+    REST_FOR_ALL,
+};
+
+/* Both are asked of an open file that wants a page. If it may get one, the kernel's pages are
+ * dropped at the next commit of the file (file/pages.h). */
+enum rest at_rest_in_tree(const struct handle *h);
+enum rest at_rest_in_local(struct fs *fs, const struct view_file *f);
 /* The same for a view that no commit changes. `newest` is the version that an open would get. */
-bool at_rest_in_view(struct fs *fs, const struct view_file *f, uint64_t newest);
+enum rest at_rest_in_view(struct fs *fs, const struct view_file *f, uint64_t newest);
 
 #endif
