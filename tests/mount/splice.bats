@@ -42,6 +42,20 @@ at_rest() { within 600 python3 "$BATS_TEST_DIRNAME/at_rest.py" "$MNT" "${T#"$MNT
     daemon_start
 }
 
+@test "a read by io_uring into a large buffer gets each byte once" {
+    local q=$MNT/.quorum t=${T#"$MNT/"} size files=(f large)
+    put f 'value\n'
+    head -c 9000 /dev/urandom >large
+    run uring 1 f
+    ((status != 77)) || skip "this kernel forbids io_uring"
+    if [ "$QFS_TEST_ON" = quorumfs ]; then
+        mkdir "$q/txn/uring"
+        files+=("$q"/{"local/$t/f","txn/uring/tree/$t/f","at/$(rev)/$t/f",revision})
+    fi
+    for size in 9000 18000 70001; do cmp <(uring $size "${files[@]}") <(cat "${files[@]}"); done
+    [ "$QFS_TEST_ON" != quorumfs ] || rmdir "$q/txn/uring"
+}
+
 @test "a program that gives up beside a writer is named once, and one that goes on is not" {
     needs_whole_sendfile
     linux_is_at_least 6.5 || skip "this kernel splices by plain reads"
@@ -80,16 +94,13 @@ END
 @test "a descriptor that has been idle since an older version gets no page of a newer one" {
     needs_whole_sendfile
     within 60 python3 - f "$MNT/.quorum/local/${T#"$MNT/"}/f" <<'END'
-import ctypes, mmap, os, socket, subprocess, sys, time
+import ctypes, os, socket, subprocess, sys, time
 near, far = socket.socketpair()
 def write(data): subprocess.run(["setsid", "dd", "of=f", "status=none"], input=data, check=True)
 def send(fd, offset): return far.recv(os.sendfile(near.fileno(), fd, offset, 9000))
-def is_cached(fd):
-    found, libc = ctypes.create_string_buffer(1), ctypes.CDLL(None)
-    libc.mmap.restype = ctypes.c_void_p
-    page = ctypes.c_void_p(libc.mmap(None, 1, mmap.PROT_READ, mmap.MAP_PRIVATE, fd, ctypes.c_long(0)))
-    assert libc.mincore(page, 1, found) == 0 == libc.munmap(page, 1)
-    return found.raw[0] & 1
+def is_cached(fd):  # by cachestat(2); a kernel without it splices by plain reads
+    page, found = (ctypes.c_uint64 * 2)(0, 1), (ctypes.c_uint64 * 5)()
+    return ctypes.CDLL(None).syscall(451, fd, page, found, 0) == 0 and found[0]
 for path in sys.argv[1:]:
     write(b"a" * 9000)
     idle = os.open(path, os.O_RDONLY)
