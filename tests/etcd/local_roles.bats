@@ -48,10 +48,10 @@ key() { printf '"key":"%s"' "$(b64 "/$T/$1")"; }
 reads() { same "the value" "$(as_user "$1" ctl get "/$T/app/k" --print-value-only)" v; } # reads UID
 denied() { fails_with 'permission denied' as_user "$1" ctl "${@:2}"; }                   # denied UID WORD...
 
-# watch_as UID: a watch of the key app/k writes to $S/said. Sets `watcher` to its pid.
+# watch_as UID [REVISION]: a watch of the key app/k writes to $S/said. Sets `watcher` to its pid.
 watch_as() {
     rm -f "$S/said"
-    as_user "$1" post watch "{\"create_request\":{$(key app/k)}}" -N >"$S/said" &
+    as_user "$1" post watch "{\"create_request\":{$(key app/k),\"start_revision\":${2:-0}}}" -N >"$S/said" &
     watcher=$!
     wait_until 10 grep -q created "$S/said"
 }
@@ -71,6 +71,50 @@ watch_as() {
     same "the new file" "$(stat -c '%u %a' "$M2/$T/app/new")" '0 600'
     has "$("$QUORUMFS" log --last 1 "$M2/$T/app/new")" uid=1234
     fails_with 'Permission denied' setpriv --reuid 1234 cat "$M1/$T/app/k"
+}
+
+is_compacted() { fails_with compacted as_user 1234 ctl "$@"; }
+
+@test "a role does not open what has left its range before, however the role comes" {
+    local old way
+    give uid=1234
+    for way in users roles; do
+        mv "$M1/.etcd-$way" "$M1/.etcd-aside"
+        ctl put "/$T/app/token" TOP-SECRET
+        old=$(on 1 rev)
+        mv "$M1/$T/app/token" "$M1/$T/token"
+        mv "$M1/.etcd-aside" "$M1/.etcd-$way"
+        all_have_it
+        for ETCD in "$ER" "$E2" "$E1"; do
+            is_compacted get --rev "$old" "/$T/app/token"
+            is_compacted watch --rev "$old" --prefix "/$T/app/"
+            is_compacted watch --rev $((old + 1)) --prev-kv --prefix "/$T/app/"
+        done
+        has "$(as_user 1234 post kv/txn "{\"success\":[{\"request_put\":{$(key app/x)}},
+            {\"request_range\":{$(key app/token),\"revision\":$old}}]}")" compacted
+    done
+    # Patroni lists anew only when its stream ends.
+    has "$(as_user 1234 post watch "{\"create_request\":{$(key app/k),\"start_revision\":$old}}")" \
+        "\"compact_revision\":\"$(on 1 rev)\""
+
+    old=$(on 1 rev)
+    ctl put "/$T/app/k" later
+    same "the value since the role" "$(as_user 1234 ctl get --rev "$old" "/$T/app/k" --print-value-only)" v
+    watch_as 1234 "$old"
+    wait_until 10 grep -q "$(b64 later)" "$S/said"
+    ctl user delete uid=1234
+    wait "$watcher"
+}
+
+@test "nor what has left it in the revision that gave the role" {
+    local old
+    give uid=1234
+    old=$(on 1 rev)
+    ctl user delete uid=1234
+    ctl put "/$T/app/token" TOP-SECRET
+    within 60 "$QUORUMFS" rollback "$M1" "$old"
+    reads 1234
+    is_compacted watch --rev "$(on 1 rev)" --prev-kv --prefix "/$T/app/"
 }
 
 @test "only the exact name counts, with roles, and with or without a password" {

@@ -66,6 +66,7 @@ const struct api_client *api_client(const struct rpc_call *call);
 /* Whether the client's roles let it read a range. True for a client without roles. */
 struct store_range;
 bool api_may_read(const struct rpc_call *call, const struct store_range *range);
+int64_t api_floor(const struct rpc_call *call); /* as permit_floor */
 
 /* Whether no leader has been heard of for a while. */
 bool api_is_leaderless(struct api_server *server);

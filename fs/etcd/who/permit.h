@@ -19,7 +19,8 @@ struct permit {
     bool as_text;      /* etcd gives the errors of this call the code UNKNOWN */
 };
 
-/* 0: the request is allowed, if its leases are. QE_ACCES, QE_NOMEM. permit_fini is due. */
+/* 0: the request is allowed, if its leases are. QE_ACCES, QE_COMPACTED, QE_NOMEM. permit_fini is
+ * due. */
 int permit_request(struct api_server *server, struct identity *client,
                    const ProtobufCMessage *request, struct permit *out);
 bool permit_has_leases(const struct permit *permit);
@@ -33,5 +34,8 @@ void permit_fini(struct permit *permit);
 /* Whether its roles let the client read a range. True for a client without roles. */
 bool permit_read(struct api_server *server, struct identity *client,
                  const struct store_range *range);
+/* The oldest revision that the client may read; 0: any. A local client was bound by modes before it
+ * got its roles, so it has no history from before the last change of users or roles. */
+int64_t permit_floor(const struct api_server *server, const struct identity *client);
 
 #endif
