@@ -186,23 +186,24 @@ int store_kv_regrant_for(struct store_reader *r, const struct store_user *user,
                          const struct store_range *range, const struct store_kv_regrant *regrant);
 
 struct store_kv_obstacle {
-    uint64_t file;            /* of the key */
-    struct store_attr closed; /* that file, or the highest directory above it that is in the way */
-    bool is_in_own_directory; /* the user owns a directory above `closed` */
+    uint64_t ino;    /* the key's file, or the directory that denies the whole range */
+    uint64_t closed; /* that inode, or the highest directory above it that is in the way */
+    bool is_top;     /* `closed` is a directory, and the first part of its keys */
+    /* The user owns a directory above `closed`, or has written a key of a range that is denied as a
+     * whole. */
+    bool is_at_home;
 };
-/* Finds a key that keeps the user from reading a range now, or from writing a range of one key. It
- * looks at the key `suspect` first. QE_NOENT: there is none, or the user is denied the directory of
- * the whole range. QE_2BIG: `*rows_left` are used up. */
+/* Finds what keeps the user from reading a range now, or from writing a range of one key. It looks
+ * at the key `suspect` first. QE_NOENT: there is nothing. QE_2BIG: `*rows_left` are used up. */
 int store_kv_obstacle(struct store_reader *r, const struct store_user *user,
                       const struct store_range *range, struct store_bytes suspect, bool writes,
                       int64_t *rows_left, struct store_kv_obstacle *out);
-/* Who made the last change of an inode. `is_write` is false for a rename or a change of attributes.
- */
-int store_last_actor(struct store_reader *r, uint64_t ino, struct store_writer *out,
-                     bool *is_write);
+/* Who made the last change of an inode, also if that was a rename or a change of attributes. */
+int store_last_actor(struct store_reader *r, uint64_t ino, struct store_writer *out);
 
 int store_kv_lease(struct store_reader *r, int64_t number, struct store_lease *out); /* NOENT */
-int store_kv_key_of(struct store_reader *r, uint64_t ino, struct buf *out); /* NOENT: no key */
+int store_kv_key_of(struct store_reader *r, uint64_t ino, struct buf *out);    /* NOENT: no key */
+int store_kv_prefix_of(struct store_reader *r, uint64_t dir, struct buf *out); /* of its keys */
 /* Whether the user may list all directories above a file. 0 or QE_ACCES; always 0 below level 6. */
 int store_kv_may_name(struct store_reader *r, const struct store_user *user, uint64_t ino);
 

@@ -94,7 +94,7 @@ refuses() { has "$(as "$ROOT" "auth/$2" "$3")" "$1"; }
     refuses "invalid auth management" user/delete '"name":"root"'
     refuses "invalid auth management" user/revoke '"name":"root","role":"root"'
     refuses "invalid auth management" role/delete '"role":"root"'
-    chmod 644 "$ROLES"
+    chmod 664 "$ROLES"
     refuses "others could read" role/add '"name":"new"'
     denied kv/range "$(key /app)"
 }

@@ -3,11 +3,10 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
+#include <sys/param.h>
 
 #include "fs/common/report/health.h"
 #include "fs/etcd/who/who.h"
-#include "store/base/clock.h"
 #include "store/base/failpoint.h"
 
 enum {
@@ -15,14 +14,18 @@ enum {
     CLIENTS_A_USER = 8, /* so that no user crowds out the others */
     LINES_MAX = 3,      /* of `health` */
     TICK_MS = 200,
-    LATELY_S = 600,
+    REPEATS = 3,   /* so many denials, */
+    REPEATS_S = 5, /* over so long a time, show that a client keeps trying */
+    LINGER_MIN_S = 60,
+    LINGER_MAX_S = 600,
 };
 
 struct blocked_client {
-    struct denial denial; /* it points to the end of this struct */
-    int64_t denied_ns;    /* the last time */
-    uint64_t file;        /* of the key that blocks it; 0: that is not known yet */
-    uint32_t groups[];    /* then the bytes of the range and of the key */
+    struct denial denial;              /* it points to the end of this struct */
+    int64_t first_ns, last_ns;         /* of its denials */
+    int n_denials;                     /* up to REPEATS */
+    struct store_kv_obstacle obstacle; /* zeros: it is not known yet */
+    uint32_t groups[];                 /* then the bytes of the range and of the key */
 };
 
 struct blocked {
@@ -34,56 +37,44 @@ struct blocked {
     bool is_stopped;
 };
 
-static int64_t lately_ns(void)
+static int64_t ns_of(int64_t seconds)
 {
-    return (FAILPOINT("etcd.blocked.soon") ? 3 : LATELY_S) * SECOND;
+    return seconds * SECOND / (FAILPOINT("etcd.blocked.soon") ? 100 : 1);
 }
 
-/* ---- Which keys count ---- */
+/* ---- Which clients count ---- */
 
-/* Whether the file was created, moved or closed lately. A secret that is only rewritten again and
- * again does not become new by that. */
-static bool is_new(struct store_reader *reader, const struct store_attr *file, bool was_written)
-{
-    struct store_attr then = *file;
-
-    if (was_written && store_getattr(reader, file->create_rev, file->ino, &then))
-        return false;
-    return then.ctime_ns > clock_realtime_ns() - lately_ns();
-}
-
-static bool counts(struct store_reader *reader, const struct denial *denial,
-                   const struct store_kv_obstacle *obstacle)
-{
-    const bool follows_keys = denial->call == DENIED_WATCH || denial->range.end.len;
-    struct store_writer actor;
-    bool is_write;
-
-    if (store_last_actor(reader, obstacle->closed.ino, &actor, &is_write) ||
-        actor.uid == denial->user.uid)
-        return false;
-    if (obstacle->is_in_own_directory && (actor.uid == 0 || actor.uid == geteuid()))
-        return true;
-    if (!obstacle->is_in_own_directory && (!follows_keys || obstacle->closed.ino != obstacle->file))
-        return false;
-    return is_new(reader, &obstacle->closed, is_write);
-}
-
-/* Finds the key that blocks the client now, and returns its file, or 0. Works within a transaction,
- * and adds the work to `rows`. */
-static uint64_t find_file(struct api_server *server, const struct blocked_client *c, int64_t *rows)
+/* Finds what is in the client's way now. False: nothing that could count. Works within a
+ * transaction, and adds the work to `rows`. */
+static bool find_obstacle(struct api_server *server, struct blocked_client *c, int64_t *rows)
 {
     const struct denial *denial = &c->denial;
-    struct store_kv_obstacle obstacle;
+    const bool writes = denial->call == DENIED_PUT;
+    struct store_writer actor;
     int64_t rows_left = LOOP_ROWS;
     int err;
 
-    if (api_loop_now(server->loop) - c->denied_ns > lately_ns())
-        return 0;
-    err = store_kv_obstacle(server->reader, &denial->user, &denial->range, denial->key,
-                            denial->call == DENIED_PUT, &rows_left, &obstacle);
+    if (api_loop_now(server->loop) - c->last_ns > ns_of(LINGER_MAX_S))
+        return false;
+    err = store_kv_obstacle(server->reader, &denial->user, &denial->range, denial->key, writes,
+                            &rows_left, &c->obstacle);
     *rows += LOOP_ROWS - rows_left;
-    return !err && counts(server->reader, denial, &obstacle) ? obstacle.file : 0;
+    if (err || (!c->obstacle.is_at_home && (writes || c->obstacle.is_top)))
+        return false;
+    return store_last_actor(server->reader, c->obstacle.closed, &actor) ||
+           actor.uid != denial->user.uid;
+}
+
+/* A client that tries seldom has been denied for long. So it counts through its pauses. */
+static bool counts(const struct blocked_client *c, int64_t now_ns)
+{
+    const int64_t lasted_ns = c->last_ns - c->first_ns;
+    const bool keeps_trying = c->n_denials == REPEATS && lasted_ns >= ns_of(REPEATS_S);
+
+    if (c->obstacle.is_at_home)
+        return true;
+    return c->obstacle.ino && (keeps_trying || c->denial.call == DENIED_WATCH) &&
+           now_ns - c->last_ns <= MAX(lasted_ns, ns_of(LINGER_MIN_S));
 }
 
 /* ---- The list ---- */
@@ -96,30 +87,44 @@ static void forget(struct blocked *all, size_t i)
         all->clients[i] = all->clients[i + 1];
 }
 
-/* Whether an earlier client of the same user is blocked by the same file. */
-static bool is_repeated(const struct blocked *all, size_t i)
+static void add_denials(struct blocked_client *to, const struct blocked_client *from)
 {
-    const struct blocked_client *c = all->clients[i];
+    to->first_ns = MIN(to->first_ns, from->first_ns);
+    to->last_ns = MAX(to->last_ns, from->last_ns);
+    to->n_denials = MIN(to->n_denials + from->n_denials, REPEATS);
+}
 
-    while (i--)
-        if (all->clients[i]->file == c->file &&
-            all->clients[i]->denial.user.uid == c->denial.user.uid)
-            return true;
+/* Adds the client's denials to those of another range with the same user and obstacle. False: there
+ * is none. */
+static bool merge(const struct blocked *all, const struct blocked_client *c)
+{
+    for (size_t i = 0; i < all->n; i++) {
+        struct blocked_client *other = all->clients[i];
+
+        if (other == c || other->obstacle.ino != c->obstacle.ino ||
+            other->denial.user.uid != c->denial.user.uid ||
+            (other->denial.call == DENIED_PUT) != (c->denial.call == DENIED_PUT))
+            continue;
+        add_denials(other, c);
+        if (c->denial.call == DENIED_WATCH)
+            other->denial.call = DENIED_WATCH;
+        return true;
+    }
     return false;
 }
 
 static void report(const struct blocked *all)
 {
     struct buf lines = {0};
-    int err = 0;
+    int err = who_print_ignored(all->server, &lines);
 
     for (size_t i = 0, n_lines = 0; !err && i < all->n && n_lines < LINES_MAX; i++) {
         const struct blocked_client *c = all->clients[i];
 
-        if (!c->file || is_repeated(all, i))
+        if (!counts(c, api_loop_now(all->server->loop)))
             continue;
-        err =
-            health_print_blocked(&lines, c->file, c->denial.user.uid, c->denial.call == DENIED_PUT);
+        err = health_print_blocked(&lines, c->obstacle.ino, c->denial.user.uid,
+                                   c->denial.call == DENIED_PUT);
         n_lines++;
     }
     if (!err)
@@ -140,8 +145,7 @@ static void tick(struct api_timer *timer)
 
         all->next %= all->n;
         c = all->clients[all->next];
-        c->file = has_keys ? find_file(all->server, c, &rows) : 0;
-        if (c->file)
+        if (has_keys && find_obstacle(all->server, c, &rows) && !merge(all, c))
             all->next++;
         else
             forget(all, all->next);
@@ -196,14 +200,16 @@ void blocked_note(struct blocked *all, const struct denial *denial)
 
     for (; i < all->n && !is_same_call(&all->clients[i]->denial, denial); i++)
         n_of_user += all->clients[i]->denial.user.uid == denial->user.uid;
-    if (all->is_stopped || i == CLIENTS_MAX || n_of_user == CLIENTS_A_USER)
+    if (all->is_stopped || i == CLIENTS_MAX || (i == all->n && n_of_user == CLIENTS_A_USER))
         return;
     c = client_new(denial);
     if (!c)
         return;
-    c->denied_ns = api_loop_now(all->server->loop);
+    c->first_ns = c->last_ns = api_loop_now(all->server->loop);
+    c->n_denials = 1;
     if (i < all->n) {
-        c->file = all->clients[i]->file;
+        add_denials(c, all->clients[i]);
+        c->obstacle = all->clients[i]->obstacle;
         free(all->clients[i]);
     } else if (all->n++ == 0) {
         api_timer_start(all->server->loop, &all->tick, TICK_MS);
@@ -216,6 +222,7 @@ void blocked_check_rights(struct blocked *all)
     for (size_t i = all->n; i--;)
         if (who_gives_roles(all->server, all->clients[i]->denial.user.uid))
             forget(all, i);
+    report(all);
 }
 
 /* ---- Life ---- */

@@ -1,11 +1,9 @@
 /* Tells `health` of the keys that block clients. A client that was denied is remembered, and its
  * range is looked at again until it is free, or the client has not been denied for a while.
  *
- * Being denied is normal for a user who asks for a secret, and must not let that user make the
- * cluster unhealthy for good. So a key counts only if somebody else has put it in the client's way:
- *
- * - root has, below a directory of the client. That counts for as long as it lasts.
- * - anybody has, lately, in a directory that the client lists or watches. */
+ * A user who asks for a secret is denied, and leaves it at that. A program that is blocked asks
+ * again and again. So the denials decide, and the age of the key does not. A restart forgets them,
+ * and a blocked client soon brings new ones. troubleshooting.md has the exact rule. */
 #ifndef QFS_FS_ETCD_KEYS_BLOCKED_H
 #define QFS_FS_ETCD_KEYS_BLOCKED_H
 
@@ -25,7 +23,7 @@ void blocked_stop(struct blocked *all);  /* it forgets all clients, and takes no
 void blocked_close(struct blocked *all); /* NULL is fine */
 /* Copies the denial. It does not read the store, so it may be called within a transaction. */
 void blocked_note(struct blocked *all, const struct denial *denial);
-/* Forgets the local clients that act by roles now. */
+/* Forgets the local clients that act by roles now, and tells of ignored users and roles. */
 void blocked_check_rights(struct blocked *all);
 
 #endif

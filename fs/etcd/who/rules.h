@@ -20,7 +20,9 @@ extern const char *const rules_names[RULES_N];
 struct rules_file {
     struct store_attr attr; /* all zeros: there is none */
     const char *unfit;      /* why it does not count, or would not if it were made; NULL: it does */
-    struct buf text;        /* ends with a newline, or is empty */
+    bool has_bad_line;
+    bool is_by_admin; /* no ordinary user can have brought it into its state */
+    struct buf text;  /* ends with a newline, or is empty */
 };
 
 struct rules {

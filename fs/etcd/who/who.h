@@ -64,9 +64,11 @@ bool who_gives_roles(const struct api_server *server, uint32_t uid);
 /* 0, or why the client's streams have to end. */
 int who_still_counts(const struct api_server *server, const struct identity *client);
 
-/* As api_server_changed. Any thread. */
-void who_changed(struct who *who, const struct store_change *changes, size_t n, int64_t rev);
+/* As api_server_changed. True: who_look is due. Any thread. */
+bool who_changed(struct who *who, const struct store_change *changes, size_t n, int64_t rev);
 /* Reads users and roles again if they have changed. Cheap. */
 void who_look(struct api_server *server);
+/* Appends a line of `health` for each of their files that is ignored, or has a line that is. */
+int who_print_ignored(const struct api_server *server, struct buf *out);
 
 #endif
