@@ -11,11 +11,15 @@
 #ifndef QFS_FS_SERVED_SOCKET_H
 #define QFS_FS_SERVED_SOCKET_H
 
+#include <sys/ioctl.h>
 #include <sys/un.h>
 
 #define SERVED_SOCKET "control"
 #define SERVED_REMOVE "remove"
 #define SERVED_CALL "call 1\n"
+/* A read-only mount allows no write(2). There this ioctl(2) sends the next `len` bytes of a call,
+ * and the call may change nothing. */
+#define SERVED_IOCTL_SEND(len) _IOC(_IOC_WRITE, 'Q', 1, len)
 #define SERVED_TTL_LEASE "ttl-" /* how the leases of `put --ttl` begin */
 /* The limits are TXN_OPS_MAX and TXN_BYTES_MAX. */
 #define SERVED_TOO_LARGE \
@@ -24,6 +28,8 @@
 
 /* A commit ends so many of those whose files it has removed. The others expire. */
 enum { SERVED_TTL_LEASES_DROPPED = 64 };
+
+enum { SERVED_IOCTL_BYTES_MAX = 8000 }; /* some architectures have only 13 bits for the length */
 
 /* The address of the socket in an open directory. It is short, however long the path is. */
 struct sockaddr_un served_address(int dir_fd);

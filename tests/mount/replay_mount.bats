@@ -167,17 +167,6 @@ END
 }
 
 # bats test_tags=slow
-@test "a read-only mount has no such process, and serves" {
-    echo v >f
-    cd "$QFS_ROOT"
-    daemon_stop
-    daemon_start -o ro
-    holds "$T/f" 'v\n'
-    same processes "$(pgrep -c -P "$(daemon_pid)")" 0
-    usual_daemon
-}
-
-# bats test_tags=slow
 @test "another user's mount below a directory that only the user may search" {
     local nobody=(setpriv --reuid=65534 --regid=65534 --clear-groups)
     let_users_mount

@@ -134,7 +134,7 @@ for i in range(int(sys.argv[2])):
     rmdir "$M1/.quorum/leases/$T"-*
 }
 
-@test "a read-only mount, which takes no request, is read all the same" {
+@test "a read-only bind mount is read as any other" {
     local words
     fill src 6 text
     quorumfs publish src "$D"
@@ -145,6 +145,15 @@ for i in range(int(sys.argv[2])):
         # shellcheck disable=SC2086
         diff <(sed 's/[0-9]*s$//' "$OUT") <(quorumfs $words --mount "$M1" | sed 's/[0-9]*s$//')
     done
+}
+
+@test "a read-only bind mount is read in few requests too" {
+    fill src 600 text
+    quorumfs publish src "$D"
+    mkdir ro
+    takes_at_most 100 unshare -m sh -c 'mount -o bind,ro "$0" ro && timeout 60 "$@" --mount ro' \
+        "$M1" "$QUORUMFS" get -r "$T/d"
+    same values "$(wc -l <"$OUT")" 600
 }
 
 @test "with reads = local, an old revision is listed without a majority" {

@@ -31,6 +31,7 @@ void control_readlink(fuse_req_t req, fuse_ino_t node);
 void control_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 void control_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t off, struct fuse_file_info *fi);
 void control_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, off_t off, struct fuse_file_info *fi);
+void control_ioctl(fuse_req_t req, fuse_ino_t node, unsigned cmd, const void *data, size_t size, struct fuse_file_info *fi);
 void control_flush(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 void control_fsync(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);
 void control_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi);

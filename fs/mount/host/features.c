@@ -74,7 +74,7 @@ static bool check_nosymfollow(void *data, const struct mount_line *m)
 
 int features_try(struct fs *fs)
 {
-    if (!fs->opt->read_only && !replayer_has_its_calls())
+    if (!replayer_has_its_calls())
         features_lack(fs, LACKS_EVENTS);
     if (fs->opt->kernel_opts && strstr(fs->opt->kernel_opts, "nosymfollow"))
         mounts_each(check_nosymfollow, fs);

@@ -7,6 +7,7 @@
 #include <sched.h>
 #include <stddef.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -52,31 +53,71 @@ static int clone_mount(int dir, const char *name)
     return (int)syscall(SYS_open_tree, dir, name, flags);
 }
 
-/* A child that shares the worker's descriptors. Its exit status is the descriptor of the copy. */
-static int clone_in_namespace(void *data)
+/* The exit status of a child that has tried to make a copy. */
+static int status_of(int fd)
 {
-    const struct replayer_place *place = data;
-    int fd = -1;
-
-    if (fchdir(place->parent) == 0 && unshare(CLONE_NEWUSER | CLONE_NEWNS) == 0)
-        fd = clone_mount(AT_FDCWD, place->base);
     if (fd >= CHILD_FAILED)
         close(fd);
     return fd >= 0 && fd < CHILD_FAILED ? fd : CHILD_FAILED;
 }
 
-/* An ordinary user may copy a mount only in namespaces of their own. A child does it, since a
- * worker that stayed there would keep all mounts of the machine alive. */
-static int clone_as_user(const struct replayer_place *place)
+/* A child: an ordinary user may copy a mount only in namespaces of their own. */
+static int clone_as_user(void *data)
+{
+    const struct replayer_place *place = data;
+
+    if (fchdir(place->parent) || unshare(CLONE_NEWUSER | CLONE_NEWNS))
+        return CHILD_FAILED;
+    return status_of(clone_mount(AT_FDCWD, place->base));
+}
+
+/* A child: copies a read-only mount without that flag. A change of flags never propagates to other
+ * namespaces. mount_setattr(2) would need no child, but Linux 5.12. */
+static int clone_writable(void *data)
+{
+    const unsigned long flags = MS_REMOUNT | MS_BIND | MS_NOSUID | MS_NODEV;
+    const struct replayer_place *place = data;
+
+    if (fchdir(place->parent) || unshare(CLONE_NEWNS) ||
+        syscall(SYS_mount, NULL, place->base, NULL, flags, NULL))
+        return CHILD_FAILED;
+    return status_of(clone_mount(AT_FDCWD, place->base));
+}
+
+/* Returns the copy that a child makes, or -1. The child shares the worker's descriptors. A worker
+ * that went into a namespace itself would keep all mounts of the machine alive. */
+static int clone_by_child(int (*child_main)(void *), const struct replayer_place *place)
 {
     static alignas(max_align_t) char stack[CHILD_STACK];
     struct replayer_place own = *place;
-    const pid_t child = clone(clone_in_namespace, stack + sizeof stack, CLONE_FILES, &own);
+    const pid_t child = clone(child_main, stack + sizeof stack, CLONE_FILES, &own);
     int status = 0;
 
     if (child < 0 || waitpid(child, &status, (int)__WCLONE) != child || !WIFEXITED(status))
         return -1;
     return WEXITSTATUS(status) == CHILD_FAILED ? -1 : WEXITSTATUS(status);
+}
+
+void replayer_root_reconfigure(int root, const char *flag)
+{
+    const int fd = (int)syscall(SYS_fspick, root, "", FSPICK_EMPTY_PATH | FSPICK_CLOEXEC);
+
+    if (fd < 0)
+        return;
+    if (flag)
+        syscall(SYS_fsconfig, fd, FSCONFIG_SET_FLAG, flag, NULL, 0);
+    syscall(SYS_fsconfig, fd, FSCONFIG_CMD_RECONFIGURE, NULL, NULL, 0);
+    close(fd);
+}
+
+/* mount(2) has made the file system read-only too, which holds for all its mounts. They keep their
+ * own flags. After a failure, the orders fail with EROFS, and the daemon logs that. */
+static void make_file_system_writable(int root)
+{
+    struct statvfs st;
+
+    if (fstatvfs(root, &st) == 0 && (st.f_flag & ST_RDONLY))
+        replayer_root_reconfigure(root, "rw");
 }
 
 static void drop_copy(void)
@@ -96,9 +137,10 @@ static void make_copy(const struct replayer_place *place, const struct replayer_
     copy.table = open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC);
     if (copy.table < 0)
         return;
-    fd = clone_mount(place->parent, place->base);
-    if (fd < 0 && errno == EPERM) {
-        fd = clone_as_user(place);
+    fd = o->read_only ? clone_by_child(clone_writable, place)
+                      : clone_mount(place->parent, place->base);
+    if (fd < 0 && !o->read_only && errno == EPERM) {
+        fd = clone_by_child(clone_as_user, place);
         copy.refused = fd < 0;
     }
     copy.root = if_ours(fd, o);
@@ -106,6 +148,8 @@ static void make_copy(const struct replayer_place *place, const struct replayer_
     copy.minor = o->minor;
     if (copy.root < 0)
         drop_copy();
+    else if (o->read_only)
+        make_file_system_writable(copy.root);
 }
 
 int replayer_root_open(const struct replayer_place *place, const struct replayer_order *o)

@@ -111,6 +111,9 @@ bool fh_translate_request(struct fs *fs, struct fuse_in_header *h)
         return !(a->setattr.valid & FATTR_FH) || translate(fs, h, &a->setattr.fh, true);
     case FUSE_COPY_FILE_RANGE:
         return translate(fs, h, &a->copy.fh_in, false) && translate(fs, h, &a->copy.fh_out, true);
+    case FUSE_IOCTL: /* no other file has any */
+        return fs_view_of(h->nodeid) == FS_VIEW_REQUEST ? translate(fs, h, &a->fh, false)
+                                                        : check_node(fs, h);
     case FUSE_WRITE:
     case FUSE_READ:
     case FUSE_FLUSH:

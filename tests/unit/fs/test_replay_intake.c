@@ -34,12 +34,12 @@ static int setup(void **state)
     if (!f || kit_setup(&kit))
         return -1;
     f->kit = kit;
-    f->opt.read_only = true; /* no process is forked */
     f->fs.opt = &f->opt;
     f->fs.reader = f->kit->r;
     if (inode_open_table(&f->fs) || replay_begin(&f->fs))
         return -1;
     f->r = f->fs.replay;
+    f->r->crew.gone = true; /* no process is hired */
     f->r->running = f->r->accepting = true;
     f->r->mailed = f->r->changed = f->kit->res.rev;
     *state = f;
