@@ -59,6 +59,7 @@ struct txn_node {
     bool content_op;           /* txn->ops has an operation that will carry its content */
     bool attr_op;              /* txn->n_counted includes an operation for its attributes */
     struct store_attr attr;    /* as tree/ shows them */
+    int64_t old_size;          /* in the picture */
     struct txn_entry *entries; /* of a directory; owned */
     struct edits edits;        /* changes of the content */
     struct buf view;           /* if has_view: the content with the edits applied, or the target of
@@ -180,6 +181,7 @@ int txn_setattr(struct txn *t, const struct store_op *set);
  * the next change. Records. */
 int txn_bytes_of(struct txn *t, uint64_t ino, const struct buf **out);
 void txn_drop_view(struct txn *t, uint64_t ino); /* frees that content; it can be made again */
+int64_t txn_growth(const struct txn *t); /* the bytes that its commit adds to the picture; at least 0 */
 void txn_tree_free(struct txn *t); /* frees all that was read and changed */
 void txn_fini(struct txn *t);      /* and all else that it owns */
 

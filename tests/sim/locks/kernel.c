@@ -21,6 +21,7 @@
 #include "fs/mount/inotify/replay.h"
 #include "fs/mount/wait/work.h"
 #include "fs/mount/wait/pending.h"
+#include "fs/service/reserve.h"
 #include "store/base/clock.h"
 
 /* ---- libfuse, and the wake-up of the loop ---- */
@@ -275,3 +276,15 @@ void replay_size(struct fs *fs, fuse_ino_t node, int wait_ms, replay_size_cb don
 bool size_is_taken(struct inode *in, int64_t committed) NEVER
 void size_taken(struct inode *in, uint64_t doubts) NEVER
 void work_start(struct fs *fs, work_run_cb run, fuse_req_t req, pending_settle_cb settle, void *data) NEVER
+
+/* ---- The quota: no command here makes the tree grow ---- */
+
+int64_t reserve_growth(struct store_reader *, const struct store_command *)
+{
+    return 0;
+}
+
+int reserve_for_command(struct replica *, _Atomic int64_t *, int64_t)
+{
+    return 0;
+}
