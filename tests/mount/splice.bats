@@ -42,6 +42,25 @@ at_rest() { within 600 python3 "$BATS_TEST_DIRNAME/at_rest.py" "$MNT" "${T#"$MNT
     daemon_start
 }
 
+# With O_DIRECT, each kernel copies by plain reads, as those before 6.5 always do.
+@test "a copy into a transaction is not cut at the size of a newer version" {
+    needs_calls
+    mkdir "$MNT/.quorum/txn/cut"
+    put f 'a long content'
+    within 60 python3 - "$MNT/.quorum/txn/cut/tree/copy" <<'END'
+import errno, os, subprocess, sys
+source, target = os.open("f", os.O_RDONLY | os.O_DIRECT), os.open(sys.argv[1], os.O_RDWR | os.O_CREAT)
+subprocess.run("printf short >f; cat f", shell=True, start_new_session=True, check=True)
+try:
+    os.copy_file_range(source, target, 999)
+except OSError as error:
+    assert error.errno == errno.EINVAL
+    os.write(target, os.read(source, 999))
+assert (copy := os.pread(target, 999, 0)) in (b"a long content", b"short"), copy
+END
+    rmdir "$MNT/.quorum/txn/cut"
+}
+
 @test "a read by io_uring into a large buffer gets each byte once" {
     local q=$MNT/.quorum t=${T#"$MNT/"} size files=(f large)
     put f 'value\n'

@@ -5,6 +5,7 @@
 
 void clamp_opened(struct handle *h)
 {
+    h->clamp.opened_size = h->size;
     h->clamp.met_shorter = h->in->kernel_size.given < h->size;
     for (const struct handle *other = h->in->handles; other; other = other->next)
         h->clamp.met_shorter = h->clamp.met_shorter || other->draft.cuts;
@@ -62,4 +63,15 @@ bool clamp_check(struct handle *h, pid_t tid, off_t off, size_t size, size_t lef
         return true;
     h->clamp.has_copied = true;
     return false;
+}
+
+bool clamp_doubts_read(const struct handle *h)
+{
+    return !h->writable && !h->cursor.was_read &&
+           (h->clamp.met_shorter || h->size > h->clamp.opened_size || h->cursor.offer);
+}
+
+bool clamp_refuses_read(const struct handle *h, pid_t tid)
+{
+    return clamp_doubts_read(h) && proc_see(tid).copy_length;
 }

@@ -12,6 +12,7 @@
 struct clamp {
     bool met_shorter; /* the kernel may have had less than the open file showed at the time */
     bool has_copied;
+    int64_t opened_size;
 };
 
 void clamp_opened(struct handle *h); /* after its version is loaded */
@@ -22,5 +23,11 @@ void clamp_note(const struct inode *in, int64_t size);
 bool clamp_check(struct handle *h, pid_t tid, off_t off, size_t size, size_t left);
 /* Whether clamp_check would need the system call of a thread that does not sleep yet. */
 bool clamp_awaits_caller(const struct handle *h, pid_t tid, off_t off, size_t size);
+
+/* A copy into a control file or another FUSE mount reaches us as plain reads, on old kernels or
+ * with O_DIRECT. Their sizes do not show where it will end. So its first read is refused if the
+ * kernel may have had a smaller size. */
+bool clamp_doubts_read(const struct handle *h); /* whether the next read needs its system call */
+bool clamp_refuses_read(const struct handle *h, pid_t tid);
 
 #endif
