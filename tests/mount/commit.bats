@@ -450,7 +450,7 @@ one_put() { # one_put TEXT CONTENT
     python3 -c '
 import os, subprocess
 fd = os.open("f", os.O_WRONLY)
-see = lambda: subprocess.check_output(["setsid", "-w", "cat", "f"])
+see = lambda: subprocess.check_output(["orphan", "cat", "f"])
 os.pwritev(fd, [b"1"], 0)
 os.pwritev(fd, [b"2"], 1, os.RWF_DSYNC)
 assert see() == b"12d", see()

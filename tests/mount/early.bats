@@ -76,8 +76,8 @@ hold_close() {
     close_gives 'f CLOSE_WRITE'
 }
 
-@test "a stat counts, also one by the writer's own process" {
-    for looker in B A; do
+@test "a stat counts, also one by another thread of the writer's process" {
+    for looker in B 'A thread'; do
         begin_overwrite
         $looker stat "$F"
         close_gives "$TOLD_AGAIN"

@@ -359,7 +359,7 @@ while not os.path.exists("enough"):
     put f 'old\n'
     python3 -c '
 import os, subprocess, tempfile
-see = lambda name: subprocess.check_output(["setsid", "-w", "cat", name])
+see = lambda name: subprocess.check_output(["orphan", "cat", name])
 with tempfile.NamedTemporaryFile("w", dir=".", delete=False) as t:
     t.write("new\n")
     t.flush()

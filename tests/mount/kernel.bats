@@ -27,7 +27,8 @@ size_and_content_agree() {
     same "size by an inherited descriptor" \
         "$(x 'exec 3<>a; echo more than before it had >&3; stat -c %s - <&3')" 24
     put a '0123456789\n'
-    same "size by name" "$(x 'exec 3<>a; echo more than before it had >&3; stat -c %s a; :')" 11
+    same "sizes by name, for a child and a stranger" \
+        "$(x 'exec 3<>a; echo more than before it had >&3; stat -c %s a; orphan stat -c %s a; :' | xargs)" '24 11'
 }
 
 shell_puts_are_atomic() {

@@ -177,7 +177,7 @@ fd = os.open("f", os.O_WRONLY | os.O_APPEND)
 if sys.argv[1] == "locked":
     fcntl.flock(fd, fcntl.LOCK_EX)
 for data in b"1", b"22", b"333":
-    subprocess.run(["stat", "f"], stdout=subprocess.DEVNULL, check=True, start_new_session=True)
+    subprocess.run(["orphan", "stat", "f"], stdout=subprocess.DEVNULL, check=True)
     os.write(fd, data)
 print(os.lseek(fd, 0, os.SEEK_CUR))
 os.close(fd)' "$1"
@@ -478,7 +478,7 @@ fd = os.open("f", os.O_WRONLY | os.O_TRUNC)
 os.write(fd, b"first ")
 copy = os.dup(fd)
 os.close(fd)
-assert subprocess.check_output(["cat", "f"]) == b"v"
+assert subprocess.check_output(["orphan", "cat", "f"]) == b"v"
 os.write(copy, b"second")
 os.close(copy)
 assert open("f").read() == "first second"'

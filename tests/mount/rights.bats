@@ -267,7 +267,7 @@ threads = [threading.Thread(target=put, args=(x,)) for x in (b"a", b"b")]
     local before
     before=$(setting_of "$MNT/.quorum/status" old_reads)
     put f old
-    x 'exec 3>f; echo new >&3; cat f >"'"$S"'/1"; cp f g; setsid -w cat f >/dev/null'
+    x 'exec 3>f; cat f >"'"$S"'/1"; cp f g; orphan cat f >/dev/null; echo new >&3; cat f >/dev/null'
     x 'echo new >f; cat f >/dev/null; exec 3>>f; echo more >&3; cat f >/dev/null'
     x 'exec 3>new; echo new >&3; cat new >/dev/null'
     holds "$S/1" old

@@ -91,7 +91,7 @@ assert os.pread(fd, 99, 0) == b"v2"'
 
 @test "what a step appends joins the unfinished content of its script" {
     put f 'old\n'
-    expect_revisions 1 '{ echo a; echo b | tee -a f >/dev/null; setsid -w grep -q old f; } > f'
+    expect_revisions 1 '{ echo a; echo b | tee -a f >/dev/null; orphan grep -q old f; } > f'
     holds f 'a\nb\n'
 }
 
@@ -115,7 +115,7 @@ assert os.pread(fd, 99, 0) == b"v2"'
 @test "sync and mv commit what their script has written" {
     run x 'exec 3> f; echo new >&3; sync f; kill -9 $$'
     holds f 'new\n'
-    x 't=$(mktemp -p .); exec 3> $t; echo newer >&3; mv $t f; setsid -w grep -q newer f'
+    x 't=$(mktemp -p .); exec 3> $t; echo newer >&3; mv $t f; orphan grep -q newer f'
 }
 
 @test "the child of a killed writer publishes no mixture, and the drop is logged and counted" {

@@ -147,7 +147,7 @@ assert far.recv(os.sendfile(near.fileno(), fd, 0, 99)) == b"half"
 other = """import fcntl, os
 try: fcntl.lockf(os.open("f", os.O_RDWR), fcntl.LOCK_EX | fcntl.LOCK_NB)
 except BlockingIOError: print(open("f").read())"""
-assert subprocess.check_output(["setsid", "python3", "-c", other]) == b"value\n"
+assert subprocess.check_output(["orphan", "python3", "-c", other]) == b"value\n"
 END
 }
 

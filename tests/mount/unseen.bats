@@ -33,7 +33,7 @@ teardown() { leave_test; }
     put f old
     holds f old # from here on the revision counts it
     # Who reads the file waits for its commit; who reads the revision does not.
-    expect_revisions 1 '{ echo 1; /bin/echo 2; others=$(setsid -w cat f); /bin/echo 3; } >f; [ "$others" = old ] && cat f >/dev/null'
+    expect_revisions 1 '{ echo 1; /bin/echo 2; others=$(orphan cat f); /bin/echo 3; } >f; [ "$others" = old ] && cat f >/dev/null'
     holds f '1\n2\n3\n'
 }
 

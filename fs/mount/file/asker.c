@@ -128,6 +128,28 @@ struct handle *asker_writer(struct inode *in, struct asker who)
 
 /* ---- Readers ---- */
 
+/* Whether the asker may mean a descriptor that shows the committed content, as in `cmd <f >f`. The
+ * last reader that it has opened or can have inherited decides. */
+static bool means_committed(const struct handle *writer, struct asker who)
+{
+    if (who.fd == PROC_BY_PATH)
+        return false;
+    for (const struct handle *h = writer->in->handles; h; h = h->next)
+        if (h != writer && h->readable && !h->released && proc_descends(who.tid, h->tgid))
+            return h->writable ? h->session != writer->session : !h->cursor.peeks;
+    return false;
+}
+
+const struct handle *asker_peeks_at(const struct inode *in, struct asker who, bool may_read)
+{
+    const struct handle *h = may_read ? handle_overwriter(in, who.tid) : NULL;
+
+    if (h)
+        return means_committed(h, who) ? NULL : h;
+    h = handle_maker(in, who.tid);
+    return h && h->draft.edits.n && h->size > 0 ? h : NULL;
+}
+
 static bool has_opened_reader(const struct inode *in, pid_t tid)
 {
     for (const struct handle *h = in->handles; h; h = h->next)

@@ -28,6 +28,9 @@ struct asker asker_of(struct fs *fs, const struct inode *in, pid_t tid, int fd);
 /* The open file whose size and times the asker is told: it has edits, and the asker uses a
  * descriptor for writing. NULL: the asker is told what is committed. */
 struct handle *asker_writer(struct inode *in, struct asker who);
+/* The open file whose edits the asker reads, or will read when it opens the file; or NULL. Without
+ * `may_read` only the file's maker counts, since the kernel's size also serves strangers. */
+const struct handle *asker_peeks_at(const struct inode *in, struct asker who, bool may_read);
 /* The asker is about to be told `attr`. Its clean open files move to that version, unless they are
  * in the middle of another one; pinned.h may take them back. It needs the snapshot of `attr`. */
 void asker_told(struct inode *in, struct asker who, struct store_attr *attr);

@@ -1,7 +1,8 @@
 /* What an open file reads: one version of the file, with the open file's own edits on top.
  *
  * The result is made when it is needed (`view`). As long as the open file that has made a file is
- * open, readers of its session are shown its edits, too (`peeks`).
+ * open, readers of its session are shown its edits, too (`peeks`). So are the descendants of any
+ * other writer, if they open the file after its first write.
  *
  * An open file without edits is "clean". It moves to a newer version
  *   - after its own commit,
@@ -26,7 +27,8 @@ struct cursor {
     struct buf view;      /* has_view: `base` with the edits applied */
     size_t view_counted;  /* what content_count knows of it */
     bool has_view;
-    bool peeks;    /* it is shown the edits of the open file that has made the file */
+    int64_t writer_ns; /* peeks: opened_ns of the writer; 0: that has made the file */
+    bool peeks;        /* it is shown the edits of another open file */
     bool base_old; /* the next read begins with the newest version */
     bool follows;  /* every read does, since its script has written by another open file */
     bool has_last; /* the file is deleted, and the store has nothing newer for it */
@@ -82,8 +84,7 @@ void cursor_take_pinned(struct handle *h, size_t size, off_t off); /* after that
 
 /* ---- Reading ---- */
 
-/* For a new reader, after cursor_load: it is shown the edits of the open file that has made the
- * file, if that is of the thread's session. */
+/* For a new reader, after cursor_load: it is shown the edits of handle_overwriter or handle_maker. */
 int cursor_peek(struct handle *h, pid_t tid);
 /* `data` is borrowed until the next call. */
 int cursor_read(struct handle *h, size_t size, off_t off, const void **data, size_t *len);
