@@ -40,3 +40,15 @@ programs() { # programs COUNT [JUDGE [TREE]]
     wait_all_serve
     programs 30
 }
+
+@test "holders of a lock file on three members lose no update of another file" {
+    local job
+    mkdir "$M1/$T" "$QFS_ROOT/$T"
+    mount -t tmpfs none "$QFS_ROOT/$T"
+    for job in 'exit lockf' 'late flock' 'early lockf'; do
+        echo -n 0 >"$M1/$T/count"
+        within 120 python3 -B "$BATS_TEST_DIRNAME/../programs/counters.py" "${job% *}" "${job#* }" 6 \
+            "$M1/$T" "$M2/$T" "$M3/$T"
+        holds "$M2/$T/count" 18
+    done
+}

@@ -17,7 +17,7 @@ teardown() {
 }
 
 # bats test_tags=slow
-@test "so do random shell scripts without locks, and watchers get the final contents" {
+@test "so do random shell scripts, and watchers get the final contents" {
     mount -t tmpfs none "$S"
     within 300 python3 -B "$BATS_TEST_DIRNAME/../programs/scripts.py" "$QFS_SEED" \
         "$(rounds_of 20 400)" "$S" "$T"

@@ -1,4 +1,4 @@
-"""Random shell scripts without locks, in the tree and in a reference directory.
+"""Random shell scripts, in the tree and in a reference directory.
 
     scripts.py SEED SCRIPTS REFERENCE TREE...
 
@@ -20,6 +20,8 @@ SHELLS = [["dash"], ["bash"], ["busybox", "sh"]]
 FILES = ["a", "b"]
 LINES = 6
 KILLED = "killed"  # the file of killed writers that replace its content
+LOCK = "lock"
+CHECKED = "checked"  # what checkers and the next holders of the lock have read
 
 
 class Script:
@@ -49,6 +51,7 @@ class Script:
             f"echo {word} | tee -a {file} >/dev/null",
             f"truncate -s {self.chance.randrange(12)} {file}",
             f"sync {file}",
+            f"echo {word}; cat {file} >>{CHECKED}",
             f"{{ /bin/echo {word} & wait; }}",
             ":",
         ]
@@ -72,6 +75,8 @@ class Script:
                 f"exec 3{to}{file} 4{to2}{file}; {turns}; exec 3>&- 4>&-",
                 f"exec 3{to}{file}; echo {self.word()} >&3; mv {file} {other}; "
                 f"echo {self.word()} >&3; exec 3>&-",
+                f"exec 3{to}{file}; flock {LOCK} sh -c 'echo {self.word()} >&3'; "
+                f"flock {LOCK} orphan cat {file} >>{CHECKED}; exec 3>&-",
                 f"rm -f {file}",
                 self.killed_writer(),
             ]
@@ -99,7 +104,7 @@ def run(script: Script, directory: str, watchers: list[Watcher]) -> str:
 
 def judge(script: Script, reference: str, trees: list[str]) -> str | None:
     """Says what is wrong."""
-    with Trial(reference, trees, [FILES[0], KILLED]) as trial:
+    with Trial(reference, trees, [FILES[0], KILLED, LOCK, CHECKED]) as trial:
         complaint = run(script, trial.reference, []) + run(script, trial.places[0], trial.watchers)
         return complaint or trial.differs_from({**tree_of(trial.reference), KILLED: OLD})
 

@@ -15,6 +15,12 @@ NAMES = ["f1", "f1", "f2", "r1", "r1", "r2", "u1", "u2"]
 FDS_MAX = 4
 PROCESSES_MAX = 4
 READ_MAX = 16384  # as much as an actor reads
+DATA_FD, LOCK_FD = 30, 31
+# How a lock file is locked and unlocked.
+LOCK_FILE_CALLS = {
+    "flock": (("flockw", LOCK_FD, "x"), ("flock", LOCK_FD, "u")),
+    "fcntl": (("lockw", LOCK_FD, "w"), ("lock", LOCK_FD, "u")),
+}
 
 Step = Callable[[World, Process, Random], None]
 
@@ -27,6 +33,16 @@ def pick(process: Process, chance: Random, kinds: str) -> int | None:
 # ---- Locks ----
 
 
+def sync_what_locks_guard(world: World, process: Process) -> None:
+    """A lock of the process may end now, which may commit edits that were begun under it. The world
+    does not know whose lock that was, so the program commits them first."""
+    writer = process.founder or process
+    for fd, opened in sorted(writer.fds.items()):
+        if opened.edits and opened.may_be_guarded:
+            commit(world, writer, opened)
+            world.both(writer, "fsync", fd)
+
+
 def lock(world: World, process: Process, fd: int, records: range, how: str) -> bool:
     """`how` is s, x or u. The tree may give a lock back after close has returned: so it waits."""
     opened = process.fds[fd]
@@ -37,6 +53,7 @@ def lock(world: World, process: Process, fd: int, records: range, how: str) -> b
         how = {"s": "r", "x": "w", "u": "u"}[how]
         length = 0 if records[-1] == RECORDS else len(records) * RECORD
         command, words = "lock", [fd, how, records[0] * RECORD, length]
+    sync_what_locks_guard(world, process)
     was_free = not world.is_locked(file)
     wanted = process.reference.call(command, *words)
     world.ask(process, wanted, command + "w" * (wanted == "ok"), *words)
@@ -138,6 +155,47 @@ def append_in_a_crowd(world: World, process: Process, chance: Random) -> None:
         note_size(world, file, *range(before, world.size_of(file), RECORD))
 
 
+# ---- Under a lock on another file ----
+
+
+def update_under_lock_file(world: World, process: Process, chance: Random) -> None:
+    """The process keeps the data file open from one lock to the next, and never commits it."""
+    if process.forked:
+        return
+    if not process.has_data_file or chance.random() < 0.2:
+        if process.has_data_file:
+            world.both(process, "close", DATA_FD)
+        world.both(process, "open", DATA_FD, "data", "+")
+        process.has_data_file = True
+    take, end = LOCK_FILE_CALLS[world.lock_file_kind]
+    world.both(process, "open", LOCK_FD, "data.lock", "+")
+    world.both(process, *take)
+    for _ in range(chance.randint(1, 3)):
+        offset = chance.randrange(RECORDS) * RECORD
+        world.both(process, "pread", DATA_FD, offset, READ_MAX)
+        calls = [("pwrite", DATA_FD, offset, world.text()), ("ftruncate", DATA_FD, offset)]
+        world.both(process, *chance.choice(calls))
+    if chance.random() < 0.5:
+        world.both(process, *end)
+    world.both(process, "close", LOCK_FD)
+
+
+def check_before_close(world: World, process: Process, chance: Random) -> None:
+    """A child reads what the process has written. A bystander still gets the content before."""
+    if process.forked:
+        return
+    fd = process.free_fd()
+    before = process.reference.call("get", "checked")
+    world.both(process, "open", fd, "checked", chance.choice(["wt", "w"]))
+    world.both(process, "pwrite", fd, chance.randrange(RECORDS) * RECORD, world.text())
+    with world.child_of(process) as checker:
+        world.both(checker, "stat", "checked", level=lambda answer: answer.rsplit(" ", 1)[0])
+        world.both(checker, "get", "checked")
+    seen = chance.choice(world.bystanders).call("get", "checked")
+    world.expect("a bystander reads checked", seen, seen == before, before)
+    world.both(process, "close", fd)
+
+
 # ---- Without a lock: edits are private until they are committed ----
 
 
@@ -151,6 +209,7 @@ def edit(world: World, process: Process, chance: Random) -> None:
         elif chance.random() < 0.2:
             call = ("ftruncate", fd, offset)
         world.ask(process, "ok", *call)
+        opened.may_be_guarded |= world.has_exclusive_lock(process)
         opened.edits += [("ftruncate", fd, 0)] * opened.truncates + [call]
         opened.truncates = opened.bare = False
         if "s" in opened.flags and call[0] != "ftruncate":
@@ -169,6 +228,7 @@ def overtake(world: World, file: File) -> None:
 def commit(world: World, process: Process, opened: OpenFile) -> None:
     opened.truncates &= not opened.bare  # a commit ends an O_TRUNC that was overtaken
     edits, opened.edits, opened.bare = opened.edits, [], False
+    opened.may_be_guarded = False
     for call in edits:
         assert process.reference.call(*call) == "ok"
     if edits:
@@ -246,6 +306,7 @@ def open_unlocked(world: World, process: Process, fd: int, opened: OpenFile) -> 
     world.ask(process, "ok", "open", fd, opened.file.name, opened.flags)
     assert process.reference.call("open", fd, opened.file.name, opened.flags.strip("t")) == "ok"
     process.fds[fd] = opened
+    opened.may_be_guarded = world.has_exclusive_lock(process)
     if "t" in opened.flags and world.size_of(opened.file):
         opened.edits.append(("ftruncate", fd, 0))
         opened.bare = True
@@ -255,6 +316,8 @@ def open_unlocked(world: World, process: Process, fd: int, opened: OpenFile) -> 
 
 
 def close_fd(world: World, process: Process, fd: int) -> None:
+    if process.fds[fd].file.kind != "u":
+        sync_what_locks_guard(world, process)
     opened = process.fds.pop(fd)
     commit(world, process, opened)
     world.both(process, "close", fd)
@@ -383,6 +446,8 @@ WEIGHTS: dict[Step, float] = {
     write_record: 10,
     read_whole: 8,
     write_whole: 8,
+    update_under_lock_file: 4,
+    check_before_close: 1,
     edit: 4,
     put: 3,
     read_again: 3,

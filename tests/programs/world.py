@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import os
+import select
 import tempfile
 from typing import Callable, Iterator
 
@@ -46,6 +47,7 @@ class OpenFile:
     # O_TRUNC of an empty file, or one that a commit has overtaken. It counts with the first edit.
     truncates: bool = False
     bare: bool = False  # nothing has followed the O_TRUNC of its open
+    may_be_guarded: bool = False  # its edits were made while its process or a descendant had a lock
 
     @property
     def writable(self) -> bool:
@@ -66,6 +68,8 @@ class Process:
     ranges: dict[File, dict[int, str]] = dataclasses.field(default_factory=dict)
     numbers: dict[int, str] = dataclasses.field(default_factory=dict)  # st_ino, by descriptor
     forked: bool = False  # it is a step of its parent's script, as scripts.py has them
+    founder: Process | None = None  # its ancestor that was not forked
+    has_data_file: bool = False  # it has opened the file that a lock file guards
 
     def free_fd(self) -> int:
         return min(set(range(3, 20)) - set(self.fds))
@@ -89,6 +93,10 @@ class World:
         self.trees = [f"{tree}/{name}" for tree in trees]
         os.mkdir(self.reference)
         os.mkdir(self.trees[0])
+        for directory in self.reference, self.trees[0]:
+            for file in "data", "data.lock", "checked":
+                os.close(os.open(f"{directory}/{file}", os.O_WRONLY | os.O_CREAT))
+        self.lock_file_kind = "flock" if processes % 2 else "fcntl"
         self.actors: list[Actor] = []
         self.files: dict[str, File] = {}
         self.log: list[str] = []
@@ -109,7 +117,21 @@ class World:
         self.actors += actors
         name = f"{'ABCD'[len(self.processes)]}{parent.member + 1}"
         self.processes.append(Process(name, parent.member, *actors, dict(parent.fds), forked=True))
+        self.processes[-1].founder = parent.founder or parent
         self.log.append(f"{parent.name} fork -> {name}")
+
+    @contextlib.contextmanager
+    def child_of(self, parent: Process) -> Iterator[Process]:
+        """A child that lives for a moment, and whose copies of descriptors are closed afterwards."""
+        actors = parent.tree.fork(), parent.reference.fork()
+        try:
+            yield Process(f"{parent.name}'s child", parent.member, *actors, forked=True)
+        finally:
+            for actor in actors:
+                ended = os.pidfd_open(actor.pid)
+                actor.end()
+                select.select([ended], [], [])
+                os.close(ended)
 
     def end(self) -> None:
         for actor in reversed(self.actors):
@@ -128,6 +150,15 @@ class World:
             any(opened.flock != "u" for opened in process.opens_of(file))
             or any(how != "u" for how in process.ranges.get(file, {}).values())
             for process in self.processes
+        )
+
+    def has_exclusive_lock(self, founder: Process) -> bool:
+        """Whether the process or one of its descendants has one."""
+        return any(
+            any(opened.flock == "x" for opened in process.fds.values())
+            or any("w" in held.values() for held in process.ranges.values())
+            for process in self.processes
+            if founder in (process, process.founder)
         )
 
     def expect(self, what: str, seen: str, right: bool, wanted: str) -> None:

@@ -29,9 +29,9 @@ struct cursor {
     bool has_view;
     int64_t writer_ns; /* peeks: opened_ns of the writer; 0: that has made the file */
     bool peeks;        /* it is shown the edits of another open file */
-    bool base_old; /* the next read begins with the newest version */
-    bool follows;  /* every read does, since its script has written by another open file */
-    bool has_last; /* the file is deleted, and the store has nothing newer for it */
+    bool base_old;     /* the next read begins with the newest version */
+    bool follows;      /* every read does, since its script has written by another open file */
+    bool has_last;     /* the file is deleted, and the store has nothing newer for it */
 
     bool began;        /* the start of this version was read */
     bool in_middle;    /* the last read ended before the end of the file */
@@ -84,7 +84,8 @@ void cursor_take_pinned(struct handle *h, size_t size, off_t off); /* after that
 
 /* ---- Reading ---- */
 
-/* For a new reader, after cursor_load: it is shown the edits of handle_overwriter or handle_maker. */
+/* For a new reader, after cursor_load: it is shown the edits of handle_overwriter or handle_maker.
+ */
 int cursor_peek(struct handle *h, pid_t tid);
 /* `data` is borrowed until the next call. */
 int cursor_read(struct handle *h, size_t size, off_t off, const void **data, size_t *len);

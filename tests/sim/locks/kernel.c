@@ -11,6 +11,7 @@
 #include "fs/common/accounts.h"
 #include "fs/mount/commit/commit.h"
 #include "fs/mount/commit/locked_content.h"
+#include "fs/mount/commit/section_commit.h"
 #include "fs/mount/control/state.h"
 #include "fs/mount/file/holder.h"
 #include "fs/mount/file/kept.h"
@@ -211,13 +212,14 @@ static void committed(struct fs *fs, fuse_req_t req, int err, int64_t rev, uint6
 }
 
 /* Sometimes there is something to commit. That is a command which needs room on the disk. */
-void locked_commit_edits(struct handle *h, bool closes, commit_then_cb done, void *data)
+void locked_commit_edits(struct handle *h, const struct section *ending, bool closes,
+                         commit_then_cb done, void *data)
 {
     const struct store_op op = {
         .kind = STORE_OP_SETATTR, .ino = STORE_ROOT_INO, .valid = STORE_ATTR_MODE, .mode = 0755};
     struct commit *c;
 
-    (void)closes;
+    (void)ending, (void)closes;
     if (world.healed || world_chance(700)) {
         done(h->fs, data, 0);
         return;
@@ -226,6 +228,24 @@ void locked_commit_edits(struct handle *h, bool closes, commit_then_cb done, voi
     *c = (struct commit){h->fs, done, data};
     pending_submit(h->fs, &(struct store_command){.comm = "", .ops = &op, .n_ops = 1},
                    &(struct pending_call){.settle = committed, .data = c});
+}
+
+void section_begin(struct fs *fs, struct section *s)
+{
+    s->number = ++fs->inodes->n_sections;
+}
+
+void section_end(struct fs *fs, struct section *s)
+{
+    (void)fs;
+    s->number = 0;
+}
+
+/* No program here writes to another file than the locked one. */
+void section_commit(struct fs *fs, struct section_call c, commit_then_cb then, void *data)
+{
+    (void)c;
+    then(fs, data, 0);
 }
 
 bool kernel_is_loop(void)

@@ -12,7 +12,8 @@
 enum { OWNER = 1, OTHER = 2, FIRST = 2, LAST = 5, BYTES = 8 };
 
 static struct lock_table table;
-static struct fs mounted = {.locks = &table};
+static struct inode_table inodes;
+static struct fs mounted = {.locks = &table, .inodes = &inodes};
 static struct inode inode;
 static struct handle file = {.fs = &mounted, .in = &inode, .lock_owner = OWNER};
 static size_t n_references;
