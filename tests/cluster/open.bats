@@ -14,7 +14,7 @@ teardown() {
     leave_cluster_test
 }
 
-@test "the command of flock(1) cannot overwrite the file after its lock is lost" {
+@test "the command of flock(1) cannot overwrite the file after its lock is lost, not even by put" {
     local away near holder
     near=$(wait_leader)
     away=$(others "$near" | head -1)
@@ -22,6 +22,8 @@ teardown() {
     write_on "$away" "$T" 0
     mkfifo "$QFS_ROOT/go-on"
     flock "$QFS_ROOT/m$away/$T" sh -c 'v=$(cat "$0"); touch "$1.waits"; read -r x <"$1"
+        echo -n lost | "$QUORUMFS" put "$0.log" >/dev/null
+        echo 1 | "$QUORUMFS" put "$0" >"$1.put" 2>&1; echo "status $?" >>"$1.put"
         echo $((v + 1)) >"$0"' "$QFS_ROOT/m$away/$T" "$QFS_ROOT/go-on" 3>&- &
     holder=$!
     wait_until 10 test -e "$QFS_ROOT/go-on.waits"
@@ -32,6 +34,10 @@ teardown() {
     echo >"$QFS_ROOT/go-on"
     ! wait "$holder" || fail "the former holder was told that it has written"
     everywhere "$T" 5
+    grep -F "nothing was changed: \"$T\": your lock on it is lost" "$QFS_ROOT/go-on.put"
+    grep -x 'status 1' "$QFS_ROOT/go-on.put"
+    holds "$M1/$T.log" lost # its other files are not fenced
+    echo 7 | "$QUORUMFS" put "$QFS_ROOT/m$away/$T"
     write_on "$away" "$T" 6 # the descriptor with the lost lock is closed
     echo 1h >"$M1/.quorum/config/session-ttl"
 }

@@ -9,6 +9,7 @@
 #include "fs/common/served_socket.h"
 #include "fs/mount/control/state.h"
 #include "fs/mount/control/tree.h"
+#include "fs/mount/file/inode.h"
 #include "fs/mount/wait/work.h"
 #include "fs/service/request/commit.h"
 #include "tests/fuzz/fuzz.h"
@@ -20,7 +21,8 @@ enum { USER = 1000, OPEN_DIR = 40 + STORE_DIR, SHUT_DIR = 80 + STORE_DIR };
 
 static struct fs_options opt = {.default_permissions = true};
 static struct control control;
-static struct fs fs = {.opt = &opt, .control = &control};
+static struct inode_table inodes;
+static struct fs fs = {.opt = &opt, .control = &control, .inodes = &inodes};
 static struct fuse_ctx ctx;
 static int n_unanswered, last_error;
 

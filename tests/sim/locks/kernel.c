@@ -171,6 +171,11 @@ struct inode *inode_find(struct fs *fs, uint64_t node)
     return in;
 }
 
+void handle_lose_lock(struct handle *h)
+{
+    h->lock_lost = true;
+}
+
 void handle_ref(struct handle *h)
 {
     h->refs++;
