@@ -5,7 +5,7 @@
 #   quorumfs watch --latest TREE/services/NAME -- upstreams.sh --once TREE/services NAME OUT [COMMAND...]
 #
 # A list that would be empty is not written: the balancer keeps the last instances that were known. Hidden files and backups, whose names end
-# in ~, are no instances. While the tree is unreadable, OUT stays as it is, and the script fails.
+# in ~, are no instances. While the tree is unreadable, OUT stays as it is, and the script waits or fails.
 #
 # The empty file OUT.pending exists until COMMAND has succeeded, so that the next run repeats it.
 set -euo pipefail
@@ -16,7 +16,7 @@ read_address() { # read_address FILE: sets `address`, which is empty if the file
             address=${address%"${address##*[![:space:]]}"} # without trailing spaces and CR
             return 0
         fi
-        ls -- "${1%/*}" >/dev/null || return # In an outage, each file looks as if it had gone.
+        ls -- "${1%/*}" >/dev/null || return # If reads fail in an outage, each file looks as if it had gone.
     done
     if [[ -f $1 && -r $1 ]]; then
         echo "upstreams: $address" >&2

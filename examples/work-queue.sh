@@ -51,7 +51,7 @@ take_back() { # of workers that have gone
     for dir in "$queue"/doing/*/; do
         dir=${dir%/}
         [ -d "$dir" ] && [ ! -e "$queue/workers/${dir##*/}" ] || continue
-        # In an outage, that test fails for living workers too. The status of a listing tells the two apart.
+        # If reads fail in an outage, so does that test for living workers. The status of a listing tells the two apart.
         living=$(find "$queue/workers/" -mindepth 1 -maxdepth 1 -printf '/%f/' 2>/dev/null) || continue
         [[ $living != */"${dir##*/}"/* ]] || continue
         find "$dir" -type f -exec mv -n -t "$queue/todo" {} + 2>/dev/null || true

@@ -11,7 +11,7 @@ load ../lib/readers
 
 setup_file() {
     local id line
-    export QUORUMFS_FEEDS=1
+    export QUORUMFS_FEEDS=1 QUORUMFS_OFFLINE_READS=fail
     netns_file 6 && cluster_file 3 && allow_readers && line=$(reader_line --uses 3) || return 1
     allow_log 'was not kept alive|is lost'
     for id in 4 5 6; do

@@ -159,7 +159,7 @@ too_large_to_look_into() {
 @test "nothing is kept beyond the bound of a reader" {
     write_on 1 "$T" old
     readers_end r1
-    QUORUMFS_TIMEOUT=1s QUORUMFS_FAILPOINTS=fs.keep.long=error,fs.keep.bound=while:$QFS_ROOT/hold.bound readers_start r1
+    QUORUMFS_OFFLINE_READS=fail QUORUMFS_TIMEOUT=1s QUORUMFS_FAILPOINTS=fs.keep.long=error,fs.keep.bound=while:$QFS_ROOT/hold.bound readers_start r1
     warm "$T"
     member_pause 1
     wait_until 10 fails_with "timed out" ls "$R/"

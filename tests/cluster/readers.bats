@@ -413,7 +413,7 @@ asks() {
     write_on "$LONE" f old
     echo on >"$L/.quorum/config/etcd-keys"
     reader_join rcut "$(reader_line --read-only)" --etcd "http://$ETCD" --reads-behind 200ms
-    QUORUMFS_TIMEOUT=2s readers_start rcut
+    QUORUMFS_OFFLINE_READS=fail QUORUMFS_TIMEOUT=2s readers_start rcut
     becomes "a get" old ctl get /f --print-value-only --consistency=s
     fails_with 'this reader is read-only' ctl put /f new
     ctl watch /f >"$S/watch" 2>&1 &
@@ -557,7 +557,7 @@ is_past() { ((${EPOCHREALTIME/[.,]/} > $1)); }
 # bats test_tags=timed
 @test "a reader that lacks a write refuses to read as soon as reads-behind has passed" {
     local name
-    export QUORUMFS_FEEDS=1 QUORUMFS_TIMEOUT=2s
+    export QUORUMFS_FEEDS=1 QUORUMFS_TIMEOUT=2s QUORUMFS_OFFLINE_READS=fail
     lone_member
     write_on "$LONE" f old
     QUORUMFS_FEEDS=2 readers_add rabove

@@ -247,11 +247,13 @@ at_once() {
 }
 
 # bats test_tags=timed
-@test "without a quorum everything of the tree fails at once, what needs none works, and nothing hangs" {
+@test "with offline-reads = fail and without a quorum, everything of the tree fails at once, what needs none works, and nothing hangs" {
     local l f m
     l=$(wait_leader)
     f=$(others "$l" | head -1)
     m=$QFS_ROOT/m$f
+    member_stop "$f"
+    QUORUMFS_OFFLINE_READS=fail members_start "$f"
     write_on "$l" "$T" x
     mkdir "$m/$T.d"
     ln -s "$T" "$m/$T.l"
@@ -280,6 +282,7 @@ at_once() {
     wait_leader >/dev/null
     same "after all" "$(cat "$m/$T")" x
     absent "$m/$T.new"
+    usual "$f"
 }
 
 # bats test_tags=slow

@@ -76,10 +76,16 @@ teardown() { leave_cluster_test; }
 }
 
 # bats test_tags=slow
-@test "without a quorum requests fail in time, and what needs none works" {
-    local l f began=$SECONDS
+@test "with offline-reads = fail and without a quorum, requests fail in time, and what needs none works" {
+    local l f began
+    l=$(others "$(wait_leader)" | head -1)
+    member_stop "$l"
+    QUORUMFS_OFFLINE_READS=fail members_start "$l"
+    wait_all_serve
+    hand_over "$l"
+    becomes leader "$l" wait_leader
+    began=$SECONDS
     set_session_ttl 20s
-    l=$(wait_leader)
     for f in $(others "$l"); do member_kill "$f"; done
     wait_until 20 eval '[ "$(said_by '"$l"' role)" != leader ]'
     fails_with 'Connection timed out' write_on "$l" "$T" x

@@ -179,7 +179,7 @@ renumber() { # renumber OLD_NET NEW_NET
         troubleshooting.md#umount-target-is-busy \
         'host1# quorumfs mount /var/lib/quorumfs/q /mnt/q --timeout 2s' \
         'host2# systemctl stop quorumfs@q' 'host3# systemctl stop quorumfs@q' \
-        'host1# ! cat /mnt/q/web1 # after a moment' troubleshooting.md#connection-timed-out \
+        'host1# ! quorumfs get /mnt/q/web1 # after a moment' troubleshooting.md#connection-timed-out \
         'host1# kill -9 $(cat /var/lib/quorumfs/q/lock) && flock /var/lib/quorumfs/q/lock true' \
         'host1# [[ $(ls /mnt/q/web1 2>&1) = *"not connected" ]] # after a moment' \
         troubleshooting.md#transport-endpoint-is-not-connected

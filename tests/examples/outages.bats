@@ -111,7 +111,7 @@ check_jobs() {
 }
 
 @test "the scripts go on after a loss of the majority, and watch --latest runs its command again" {
-    on 1 restart HUP --timeout 10s # reads wait so long
+    on 1 restart HUP --timeout 10s # commands wait so long
     wait_all_serve
     begin_watchers
     begin_barriers "$M1"
@@ -122,11 +122,15 @@ check_jobs() {
     on 3 away KILL
     for name in watch root; do wait_until 10 grep 'waiting for the cluster' "$S/$name.err"; done
     touch "$S/finish"
-    fails_with 'timed out' "$QFS_EXAMPLES/upstreams.sh" --once "$M1/$T" web "$S/once"
+    start once upstreams.sh --once "$M1/$T" web "$S/once"
+    wait_until 30 grep 'programs wait for a majority' "$M1.log"
     fails_with 'timed out' "$QFS_EXAMPLES/cron-once.sh" "$M1" other 1 true
+    absent "$S/once.exit"
     : >"$S/watch.out"
     members_start 2 3
     wait_all_serve
+    exits once 0
+    grep 10.0.0.7 "$S/once"
     wait_until 10 grep old "$S/watch.out"
     check_watchers
     check_barriers

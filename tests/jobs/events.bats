@@ -53,7 +53,7 @@ cuts() {
     local i n writer
     for ((i = 0; i < $1; i++)); do
         if ((i % 2)); then n=$(a_follower); else n=$(wait_leader); fi
-        (($2 < 10)) || meets_limits "$n" outage doubt expired
+        (($2 < 10)) || meets_limits "$n" doubt expired
         hold_slow_jobs "$n"
         unplug "$n"
         change_quiet_file "$n" 3>&- &
@@ -132,6 +132,7 @@ cuts() {
     jobs_start
     cuts "$(rounds_of 1 2)" 30
     jobs_judge 'cut of 30 s'
+    same 'reads' "$(cell read)" ok
     grep -q "commit of \"/$T/abandon.* got a newer content" "$QFS_ROOT"/m?.log
 }
 
@@ -196,7 +197,6 @@ publish_large() {
     allow_log 'behind'
     far=$(a_follower)
     jobs_start
-    meets_limits "$far" outage
     move_away "$far" 80 "$(rounds_of 0 1)"
     throttle "$far" 3mbit
     publish_large "$(wait_leader)" 5

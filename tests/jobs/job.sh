@@ -107,9 +107,10 @@ job_watch() {
 
 # ---- A lease ----
 
-# expect_key MACHINE KEY: another error than a missing file says nothing about the key.
+# expect_key MACHINE KEY: another error than a missing file says nothing about the key. A job that
+# has to renew a lease cannot wait for a read without a limit.
 expect_key() {
-    seen=$(cat "$QFS_ROOT/m$1/$name/$2" 2>&1) && return
+    seen=$(timeout --foreground 5 cat "$QFS_ROOT/m$1/$name/$2" 2>&1) && return
     case $seen in *'No such file'*) wrong "the key $2 is gone" ;; esac
     return 1
 }

@@ -111,7 +111,7 @@ check_watcher() { # check_watcher N
 # The limits that the manual states. An event adds a line to a file when it meets one on machine N:
 #
 #   crash.N     each job may lose the one plain echo that it has under way
-#   outage.N    it has no majority, or is behind, for longer than `timeout`, so a wildcard may match nothing
+#   outage.N    beside another event, it has no majority for longer than `timeout`, so a wildcard may match nothing
 #   doubt.N     the same for `session-ttl`, so the one plain echo under a lock may be lost
 #   expired.N   the others have gone on meanwhile, so its leases and locks end
 is_excepted() { # is_excepted COLUMN JOB N

@@ -26,6 +26,7 @@ setup() {
 }
 
 teardown() {
+    [ -z "${NGINX:-}" ] || { member_resume 2 && kill "$NGINX" && wait "$NGINX"; }
     actors_end
     leave_cluster_test
 }
@@ -99,8 +100,11 @@ only_reads_are_served() {
     done
 }
 
-@test "by default, wildcards and test -e wait through a short outage, and all else fails at once" {
-    use 1h --timeout 10m
+# is_last_word N TEXT: of that machine's log about programs that wait.
+is_last_word() { [[ $(grep -E 'programs? waits? for' "$QFS_ROOT/m$1.log" | tail -1) == *"$2"* ]]; }
+
+@test "fail: wildcards and test -e wait through a short outage, and all else fails at once" {
+    use 1h --offline-reads fail --timeout 10m
     lose_majority
     only_reads_are_served
     scripts_begin
@@ -109,21 +113,21 @@ only_reads_are_served() {
     scripts_succeed
 }
 
-@test "by default, a read fails after timeout" {
-    use 1h --timeout 1s --close-timeout 10m
+@test "fail: a read fails after timeout" {
+    use 1h --offline-reads fail --timeout 1s --close-timeout 10m
     lose_majority
     for n in 1 r; do times_out cat "$QFS_ROOT/m$n/$T/a.conf"; done
 }
 
-@test "by default, a read fails at once when the outage has lasted for session-ttl" {
-    use 4s --timeout 10m
+@test "fail: a read fails at once when the outage has lasted for session-ttl" {
+    use 4s --offline-reads fail --timeout 10m
     lose_majority
     for n in 1 r 1 r; do times_out cat "$QFS_ROOT/m$n/$T/a.conf"; done
     same metric "$(stale_metric 1)" 0
 }
 
-@test "wait: reads outlast timeout and session-ttl, and a signal ends them" {
-    use 4s --offline-reads wait --timeout 4s --close-timeout 10m
+@test "by default, reads outlast timeout, close-timeout and session-ttl, and a signal ends them" {
+    use 4s --timeout 4s --close-timeout 4s
     lose_majority
     only_reads_are_served
     scripts_begin
@@ -138,9 +142,15 @@ only_reads_are_served() {
     wait_until 30 has_ended $! # its handler runs after `timeout`, which shows that this has passed
     wait $!
     scripts_wait
+    for n in 1 r; do
+        holds "$QFS_ROOT/m$n/.quorum/local/$T/a.conf" 'old\n'
+        fails_with 'NOT HEALTHY' within 30 "$QUORUMFS" status "$QFS_ROOT/m$n"
+        wait_until 30 is_last_word "$n" 'programs wait for a majority, first "dash"'
+    done
     regain_majority
     scripts_succeed
     actor_end A ENOENT
+    for n in 1 r; do wait_until 30 is_last_word "$n" 'no program waits for a majority any more'; done
 }
 
 @test "wait: df answers, and a listing of the root that is opened in the same way waits" {
@@ -193,16 +203,47 @@ said_offline() { [ "$(grep -c 'has lost the majority' "$M1.log")" -gt "$1" ]; }
     scripts_succeed
 }
 
-@test "wait: a read fails after close-timeout, and at a stop" {
-    use 1h --offline-reads wait --timeout 1s --close-timeout 2s
-    on 1 restart HUP --offline-reads wait --timeout 1s --close-timeout 10m
+@test "wait: a stop ends the reads" {
+    use 1h --timeout 1s
     lose_majority
-    times_out cat "$QFS_ROOT/mr/$T/a.conf"
     actor_start A
     lookup_waits A missing
-    member_end 1
+    within 60 "$QUORUMFS" stop "$M1"
+    on 1 daemon_gone 0
     actor_end A ETIMEDOUT
 }
+
+@test "wait: thousands of reads need little memory, can be killed, and all go on" {
+    local crowd
+    use 4s --timeout 1s
+    lose_majority
+    within 300 python3 -B "$BATS_TEST_DIRNAME/crowd.py" "$M1/$T/a.conf" "$(on 1 daemon_pid)" >"$S/out" 3>&- &
+    crowd=$!
+    wait_until 300 eval 'grep -q waiting "$S/out" || has_ended $crowd'
+    regain_majority
+    wait $crowd
+    sed 's/^/# /' "$S/out" >&3
+}
+
+@test "by default, nginx that is reloaded in an outage serves its site throughout" {
+    local port
+    port=$(free_port)
+    use 4s --timeout 1s --close-timeout 1s
+    write_on 2 "$T/first.site" "server { listen 127.0.0.1:$port; return 200 first; }"
+    echo "daemon off; pid $S/pid; events {} http { access_log off; include $M1/$T/*.site; }" >"$S/conf"
+    nginx -e "$S/log" -c "$S/conf" 3>&- &
+    NGINX=$!
+    becomes "the answer" first answer_at "$port"
+    write_on 2 "$T/first.site" "server { listen 127.0.0.1:$port; return 200 second; }"
+    lose_majority
+    kill -HUP "$NGINX"
+    wait_until 30 is_last_word 1 'programs wait for a majority, first "nginx"'
+    same "the answer in the outage" "$(answer_at "$port")" first
+    regain_majority
+    becomes "the answer" second answer_at "$port"
+}
+
+answer_at() { curl -qfs --noproxy 127.0.0.1 "http://127.0.0.1:$1/"; }
 
 @test "stale: no read fails, status, log and metric tell of it, and reads are fresh with a majority" {
     use 1h --offline-reads stale --timeout 1s --reads-behind 0 --reads linearizable

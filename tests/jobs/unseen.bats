@@ -27,7 +27,8 @@ begin_close() {
     printf '#!/bin/sh\nexec %s "%s" "$@"\n' "$1" "$QUORUMFS" >"$QFS_ROOT/wrapper"
     chmod 755 "$QFS_ROOT/wrapper"
     member_stop 1
-    QUORUMFS=$QFS_ROOT/wrapper QUORUMFS_TIMEOUT=1s QUORUMFS_CLOSE_TIMEOUT=$2 members_start 1
+    QUORUMFS=$QFS_ROOT/wrapper QUORUMFS_TIMEOUT=1s QUORUMFS_CLOSE_TIMEOUT=$2 \
+        QUORUMFS_OFFLINE_READS=fail members_start 1
     wait_until 60 write_on 1 "$T" old
     wait_until 30 chmod 666 "$M1/$T"
     actor_start A as 1234

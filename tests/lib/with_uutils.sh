@@ -18,6 +18,7 @@ leave_out sync 'calls no fsync'
 leave_out cp 'sets attributes in revisions of their own, and opens its target in another way'
 leave_out install 'refuses the id of a user without a name, and sets the mode only after the content'
 [[ $* != */events.bats ]] || leave_out mkdir 'adds a chmod, which is one more event'
-[[ $* != */offline.bats ]] || leave_out mkdir 'looks the name up first, which is a read'
+[[ $* != */offline.bats && $* != */close.bats ]] || leave_out mkdir 'looks the name up first, which is a read'
+[[ $* != */close.bats ]] || leave_out touch 'looks the name up first, which is a read'
 [[ $* != */keys.bats ]] || leave_out mv 'does not meet the refusal that a case is about'
 PATH=$tools:$PATH "$@"

@@ -6,7 +6,7 @@ POINTS="shared lookup.early barrier.hold barrier.fail"
 
 setup_file() {
     [ "${QFS_FAILPOINTS:-1}" = 1 ] || return 0
-    export QUORUMFS_READS=linearizable
+    export QUORUMFS_READS=linearizable QUORUMFS_OFFLINE_READS=fail
     root_file || return 1
     local point
     for point in $POINTS; do

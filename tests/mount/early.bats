@@ -121,11 +121,13 @@ hold_close() {
 }
 
 @test "so does a look that has failed in an outage" {
+    restart HUP --offline-reads fail
     begin_overwrite
     switch_on offline
     B fails ETIMEDOUT get "$F"
     switch_off offline
     close_gives "$TOLD_AGAIN"
+    restart HUP
 }
 
 @test "a name that a lookup or a listing has lacked gets IN_CREATE again" {

@@ -29,6 +29,7 @@ teardown() { record 0; }
 @test "Python" { see jobs/whole.bats 'Python'; }
 @test "Node.js" { see jobs/whole.bats 'Node,'; }
 @test "nginx and busybox cat" { see cluster/sendfile.bats 'busybox, Python, cp and nginx'; }
+@test "nginx that is reloaded in an outage" { see jobs/offline.bats 'by default, nginx that is reloaded'; }
 @test "nginx with /etc/nginx in the tree" { see services/boot.bats 'nginx whose /etc/nginx is in the tree'; }
 @test "Ansible" { see examples/manual_programs.bats 'the play is one revision'; }
 

@@ -92,9 +92,9 @@ def boot_before_the_others(system: Container) -> None:
 
 def reload_in_an_outage(system: Container) -> None:
     system.run(f"systemctl stop {OTHERS}")
-    wait_for(system, "! ls /mnt/q/nginx")
-    assert not system.ask("nginx -t"), "the check passes without the tree"
-    system.call("systemctl reload nginx")
+    wait_for(system, "! timeout 1 ls /mnt/q/nginx")
+    assert not system.ask("timeout 1 nginx -t"), "the check passes without the tree"
+    system.run("systemctl reload --no-block nginx")
     assert not becomes(lambda: answer() != "booted", 3, 0.2), "the reload has emptied nginx"
     system.run(f"systemctl start {OTHERS} && quorumfs status /mnt/q --wait")
     publish(system, "saved")

@@ -32,8 +32,8 @@ struct offline_read {
 
     /* Private to offline.c; 0 at first. */
     enum offline_caller caller;
-    uint64_t probe;         /* the number of the first probe that was sent after it came */
-    int64_t signal_look_ns; /* its caller's signals are not looked at before then */
+    uint64_t probe;        /* the number of the first probe that was sent after it came */
+    uint64_t signal_round; /* the first one in which its caller's signals are looked at again */
     struct offline_read *prev, *next;
 };
 

@@ -42,7 +42,7 @@ prepare() {
     for n in 1 2 3; do cp -a --sparse=always "$QFS_ROOT/d$n" "$SAVED/$n"; done
     "$QUORUMFS" check "$SAVED/3" >"$SAVED/report"
     cat "$SAVED/report"
-    export QUORUMFS_TIMEOUT=2s
+    export QUORUMFS_TIMEOUT=2s QUORUMFS_OFFLINE_READS=fail # reads_wrongly also asks without a majority
 }
 
 # kind_of FILE: its name, without the numbers that differ from run to run.
