@@ -134,6 +134,31 @@ for path in sys.argv[1:]:
 END
 }
 
+@test "a sendfile that a full socket has stopped goes on with its version after a stat" {
+    needs_whole_sendfile
+    within 60 python3 - <<'END'
+import os, socket, subprocess
+def write(data): subprocess.run(["setsid", "dd", "of=f", "status=none"], input=data, check=True)
+write(b"a" * 9000)
+fd, (near, far) = os.open("f", os.O_RDONLY), socket.socketpair()
+near.setblocking(False)
+sent = far.recv(os.sendfile(near.fileno(), fd, 0, 5000))
+try:
+    while near.send(b"-" * 4096): pass
+except BlockingIOError:
+    pass
+try:
+    raise AssertionError(os.sendfile(near.fileno(), fd, 5000, 4000))
+except BlockingIOError:
+    pass
+write(b"b" * 9000)
+os.fstat(os.open("f", os.O_RDONLY))  # for another request
+near, far = socket.socketpair()
+sent += far.recv(os.sendfile(near.fileno(), fd, 5000, 4000))
+assert sent == b"a" * 9000, sent.count(b"b")
+END
+}
+
 @test "a server's sendfile commits nothing and ends no lock" {
     needs_calls
     put f value

@@ -16,7 +16,7 @@ void splicer_has_read(struct splicer *s, const struct fuse_file_info *fi)
 {
     s->refused = 0;
     if (!kernel_reads_page(fi))
-        *s = (struct splicer){.is_direct = fi->flags & O_DIRECT};
+        *s = (struct splicer){.has_spliced = s->has_spliced, .is_direct = fi->flags & O_DIRECT};
 }
 
 bool splicer_may_be_padded(const struct splicer *s, int64_t size, off_t off)

@@ -7,6 +7,7 @@
 #include "fs/mount/fs.h"
 
 struct splicer {
+    bool has_spliced;    /* so a read may bring more than its pipe or socket takes */
     bool is_direct;      /* it has read with O_DIRECT, so it finds no more pages */
     bool needs_pages;    /* it has got pages, and could not be given O_DIRECT */
     int64_t kernel_size; /* when it got O_DIRECT; 0: not seen, since no page is read of that size */
