@@ -7,8 +7,5 @@ logscript() { within 60 "$LOGSCRIPT" "$@"; }
 # log_is_whole DIR STATE: for our loader, and for that of earlier releases before and after ours.
 log_is_whole() {
     rm -rf "$QFS_ROOT/copy"
-    cp -a "$1" "$QFS_ROOT/copy" &&
-        logscript verify "$QFS_ROOT/copy" "$2" libraft &&
-        logscript verify "$1" "$2" ours &&
-        logscript verify "$1" "$2" libraft
+    cp -a "$1" "$QFS_ROOT/copy" && logscript verify "$1" "$2" "$QFS_ROOT/copy"
 }

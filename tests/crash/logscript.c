@@ -2,8 +2,9 @@
  *
  *   logscript create DIR
  *   logscript run DIR STATE [N kill|eio|enospc]   the Nth disk call meets that fault
- *   logscript verify DIR STATE ours|libraft       with that loader
+ *   logscript verify DIR STATE COPY               with our loader and with libraft's
  *
+ * A loader repairs what it loads, so libraft's gets both a COPY of DIR and what ours has left.
  * The file STATE says what was acknowledged. `run` exits with 3 if the call has failed, and with
  * 4 if another one has. */
 #include <errno.h>
@@ -249,7 +250,8 @@ int main(int argc, char **argv)
     state = mmap(NULL, sizeof *state, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     invariant(state != MAP_FAILED);
     if (argc == 5 && !strcmp(argv[1], "verify"))
-        return verify(argv[2], strcmp(argv[4], "ours") ? LOADER_LIBRAFT : LOADER_OURS);
+        return verify(argv[4], LOADER_LIBRAFT) || verify(argv[2], LOADER_OURS) ||
+               verify(argv[2], LOADER_LIBRAFT);
     if (argc == 6)
         shim_arm(atoi(argv[4]), fault_named(argv[5]));
     return run(argv[2]);
