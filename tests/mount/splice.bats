@@ -136,6 +136,7 @@ END
 
 @test "a sendfile that a full socket has stopped goes on with its version after a stat" {
     needs_whole_sendfile
+    needs_linux 6.5 "request by which a sendfile shows itself"
     within 60 python3 - <<'END'
 import os, socket, subprocess
 def write(data): subprocess.run(["setsid", "dd", "of=f", "status=none"], input=data, check=True)
