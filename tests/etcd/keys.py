@@ -419,6 +419,16 @@ def closed_since() -> None:
 def unreadable_in_txn() -> None:
     put(["#b#", "b"])
     os.chmod("#b#", 0o600)
+    b = {"key": b64(PREFIX + "b")}
+    expect_denied(
+        {
+            f"a read behind a {write}": (
+                "kv/txn",
+                {"success": [{write: b}, {"request_range": ALL}]},
+            )
+            for write in ("request_put", "request_delete_range")
+        }
+    )
     os.chown(".", 65534, 65534)
     steps: list[Message] = [
         {"request_range": ALL},
