@@ -136,6 +136,10 @@ is_last_word() { [[ $(grep -E 'programs? waits? for' "$QFS_ROOT/m$1.log" | tail 
         lookup_waits $name $name
     done
     actor_signal B TERM
+    dash -c 'trap : HUP; test -e "$0"' "$M1/$T/a.conf" 3>&- &
+    reloaded=$!
+    waits $reloaded
+    kill -HUP $reloaded
     dash -c 'trap "exit 0" TERM; test -e "$0"; exit 1' "$M1/$T/a.conf" 3>&- &
     waits $!
     kill $!
@@ -149,6 +153,7 @@ is_last_word() { [[ $(grep -E 'programs? waits? for' "$QFS_ROOT/m$1.log" | tail 
     done
     regain_majority
     scripts_succeed
+    wait $reloaded
     actor_end A ENOENT
     for n in 1 r; do wait_until 30 is_last_word "$n" 'no program waits for a majority any more'; done
 }
