@@ -119,7 +119,7 @@ asked_beside_a_writer() {
 import os, subprocess
 fd = os.open('$R/$1', os.O_WRONLY)
 os.write(fd, b'longer\n')
-subprocess.run(['test', '-e', '$R/$1'], check=True)
+subprocess.run(['orphan', 'test', '-e', '$R/$1'], check=True)
 print(os.fstat(fd).st_size)")" "$2"
 }
 
