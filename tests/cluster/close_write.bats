@@ -59,6 +59,16 @@ is_unfinished() { # is_unfinished CONTENT [NAME]
 
 begin_upload() { A open 3 "$F" wct && A flockw 3 x && A write 3 one && is_unfinished one; }
 
+@test "the lines of an open log are told as changes, and its close as the close" {
+    A open 3 "$F" wca
+    A write 3 one
+    is_unfinished one
+    A write 3 two
+    is_unfinished onetwo
+    A close 3
+    closed 1
+}
+
 # ---- Locks ----
 
 @test "a writer that locks a new file and rests is told as closed at its close" {

@@ -14,7 +14,7 @@ teardown() {
     leave_cluster_test
 }
 
-@test "the command of flock(1) cannot overwrite the file after its lock is lost, not even by put" {
+@test "the command of flock(1) cannot overwrite the file after its lock is lost, not by put, sed -i or rm" {
     local away near holder
     near=$(wait_leader)
     away=$(others "$near" | head -1)
@@ -24,6 +24,7 @@ teardown() {
     flock "$QFS_ROOT/m$away/$T" sh -c 'v=$(cat "$0"); touch "$1.waits"; read -r x <"$1"
         echo -n lost | "$QUORUMFS" put "$0.log" >/dev/null
         echo 1 | "$QUORUMFS" put "$0" >"$1.put" 2>&1; echo "status $?" >>"$1.put"
+        sed -i s/5/1/ "$0" 2>>"$1.put"; rm -f "$0" 2>>"$1.put"; mv "$0" "$0.moved" 2>>"$1.put"
         echo $((v + 1)) >"$0"' "$QFS_ROOT/m$away/$T" "$QFS_ROOT/go-on" 3>&- &
     holder=$!
     wait_until 10 test -e "$QFS_ROOT/go-on.waits"
@@ -36,10 +37,25 @@ teardown() {
     everywhere "$T" 5
     grep -F "nothing was changed: \"$T\": your lock on it is lost" "$QFS_ROOT/go-on.put"
     grep -x 'status 1' "$QFS_ROOT/go-on.put"
+    same 'refusals of sed, rm and mv' "$(grep -c 'Stale file handle' "$QFS_ROOT/go-on.put")" 3
     holds "$M1/$T.log" lost # its other files are not fenced
     echo 7 | "$QUORUMFS" put "$QFS_ROOT/m$away/$T"
     write_on "$away" "$T" 6 # the descriptor with the lost lock is closed
     echo 1h >"$M1/.quorum/config/session-ttl"
+}
+
+@test "an open log takes lines during an outage, and they are committed after it" {
+    local id
+    write_on 1 "$T" old
+    actor_start A setsid
+    A open 3 "$M1/$T" wa
+    for id in 2 3; do member_pause $id; done
+    A write 3 $'one\n'
+    becomes 'status of a read that waits' 124 eval 'timeout 3 cat "$M1/$T" >/dev/null; echo $?'
+    same 'files whose commit has not begun' "$(dirty_files)" 1
+    A write 3 $'two\n'
+    for id in 2 3; do member_resume $id; done
+    wait_until 60 file_is 3 "$T" $'old\none\ntwo'
 }
 
 # lags: member 3 applies each entry late from now on, so that what it has by itself is old.

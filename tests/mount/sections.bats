@@ -5,13 +5,13 @@ load ../lib/harness
 load ../lib/linger
 setup_file() {
     root_file || return
-    export QUORUMFS_FAILPOINTS="fs.commit.fail=while:$QFS_ROOT/fail"
+    export QUORUMFS_FAILPOINTS="fs.commit.fail=while:$QFS_ROOT/fail,fs.commit.no_rest=while:$QFS_ROOT/no_rest"
     daemon_start && allow_restarts
 }
 teardown_file() { unmount_file; }
 setup() { started=() && enter_test; }
 teardown() {
-    rm -f "$QFS_ROOT/fail"
+    rm -f "$QFS_ROOT"/{fail,no_rest}
     kill "${started[@]}" 2>/dev/null || true
     leave_test
 }
@@ -91,6 +91,36 @@ begin() {
             A close 9
         done
     done
+}
+
+@test "so it is when the holder removes or replaces the lock file, which lets the next one in" {
+    local kind how
+    begin
+    for kind in flock fcntl; do
+        for how in unlink rename; do
+            put f old
+            put spare ''
+            takes A $kind
+            A open 3 f wt
+            A write 3 "$kind $how"
+            if [ $how = unlink ]; then A unlink lock; else A rename spare lock; fi
+            next_holder_reads $kind f "$kind $how"
+            A close 3
+            A close 9
+        done
+    done
+}
+
+@test "lines that were appended under a lock are committed, also behind older ones" {
+    touch "$QFS_ROOT/no_rest"
+    begin
+    put log 1
+    A open 3 log wa
+    A write 3 2
+    takes A flock
+    A write 3 3
+    A close 9
+    next_holder_reads flock log 123
 }
 
 @test "a program that leaves its files to its exit loses no update" {

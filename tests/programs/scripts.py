@@ -77,10 +77,19 @@ class Script:
                 f"echo {self.word()} >&3; exec 3>&-",
                 f"exec 3{to}{file}; flock {LOCK} sh -c 'echo {self.word()} >&3'; "
                 f"flock {LOCK} orphan cat {file} >>{CHECKED}; exec 3>&-",
+                self.open_appender(file, other),
                 f"rm -f {file}",
                 self.killed_writer(),
             ]
         )
+
+    def open_appender(self, file: str, other: str) -> str:
+        """A stranger reads a log that is still open: after rotating it, or after a wait."""
+        word = self.word()
+        look = f"orphan mv {file} {other}; orphan cat {other} >>{CHECKED}"
+        if self.chance.random() < 0.1:
+            look = f"until orphan cat {file} | grep -q {word}; do sleep 0.1; done"
+        return f": >>{file}; exec 3>>{file}; echo {word} >&3; {look}; exec 3>&-"
 
     def killed_writer(self) -> str:
         """Its child writes on after its death. `cat` waits for the end of that child."""

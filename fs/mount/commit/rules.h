@@ -27,6 +27,7 @@ enum operation {
 enum rule_first {
     FIRST_NOTHING,
     FIRST_UNASKED, /* only that */
+    FIRST_FOREGROUND, /* the same, but a descriptor that only writes passes commits of appends.h */
     FIRST_WAIT,    /* it waits for all commits on their way */
     FIRST_APPENDS, /* it commits edits that only append */
     FIRST_OLD,     /* it commits edits of an old content */

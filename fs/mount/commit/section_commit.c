@@ -63,15 +63,6 @@ static void commit_unless_killed(struct guarded *g)
     }
 }
 
-/* Nobody can read a deleted file, and its writer may need the edits. */
-static bool is_deleted(const struct handle *h)
-{
-    struct store_attr attr;
-
-    return !h->in->creation &&
-           store_getattr(h->fs->reader, STORE_HEAD, h->in->ino, &attr) == QE_NOENT;
-}
-
 static bool is_left_to_caller(const struct handle *h, const struct inode *locked)
 {
     return locked && handle_first(locked) == handle_first(h->in) && holder_lock_of(h);
@@ -92,7 +83,7 @@ static int list_guarded(struct fs *fs, struct section_call c, struct guarded **e
         if (h->section.begun_ns < c.ending->since_ns || is_left_to_caller(h, c.locked))
             continue;
         is_of_holder = section_has_draft(c.ending, h);
-        if ((!is_of_holder && !h->released) || is_deleted(h))
+        if ((!is_of_holder && !h->released) || handle_is_deleted(h))
             continue;
         *end = malloc(sizeof **end);
         if (!*end)

@@ -23,7 +23,7 @@ void section_end(struct fs *fs, struct section *s)
     s->number = 0;
 }
 
-static bool is_holder(const struct section *s, pid_t tid)
+bool section_has_holder(const struct section *s, pid_t tid)
 {
     return proc_descends(tid, s->taker) || proc_descends(tid, s->opener);
 }
@@ -60,7 +60,12 @@ static void note_lineage(struct handle *h, pid_t tid)
 
 void section_note_edit(struct handle *h, pid_t tid)
 {
-    if (!h->fs->inodes->sections || h->draft.edits.bytes || h->draft.state == DRAFT_EDITS)
+    const struct section *newest = h->fs->inodes->sections;
+    const bool has_begun = h->draft.edits.bytes || h->draft.state == DRAFT_EDITS;
+
+    if (!newest)
+        return;
+    if (has_begun && !(draft_is_appending(&h->draft) && h->section.begun_ns < newest->since_ns))
         return;
     h->section.begun_ns = clock_boottime_ns();
     note_lineage(h, tid);
@@ -76,7 +81,7 @@ bool section_has_draft(const struct section *s, const struct handle *h)
     for (int i = 0; i < SECTION_LINEAGE_MAX && lineage[i]; i++)
         if (lineage[i] == s->taker || lineage[i] == s->opener)
             return true;
-    return is_holder(s, h->tgid);
+    return section_has_holder(s, h->tgid);
 }
 
 /* ---- Readers ---- */
@@ -86,7 +91,7 @@ static bool has_entered_section(const struct handle *h, pid_t tid)
     const struct section *s = h->fs->inodes->sections;
 
     for (int n = 0; s && s->number > h->section.seen; s = s->next, n++)
-        if (n == SEARCHED_MAX || is_holder(s, tid))
+        if (n == SEARCHED_MAX || section_has_holder(s, tid))
             return true;
     return false;
 }

@@ -32,9 +32,11 @@ struct section_part {
 /* The caller has set `taker`, `opener` and `since_ns`. */
 void section_begin(struct fs *fs, struct section *s);
 void section_end(struct fs *fs, struct section *s); /* nothing happens if it is not listed */
+bool section_has_holder(const struct section *s, pid_t tid);
 
 /* The thread is about to create, truncate or write. A draft begins with its first bytes, and until
- * then with its last truncation to 0. */
+ * then with its last truncation to 0. Appends are no private content, so they begin anew in each
+ * section. */
 void section_note_edit(struct handle *h, pid_t tid);
 void section_list_writer(struct handle *h); /* its begun_ns is set */
 void section_unlist_writer(struct handle *h);

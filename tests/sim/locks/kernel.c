@@ -295,9 +295,11 @@ void drops_file(struct fs *fs, fuse_ino_t node) NEVER
 void draft_lose(struct handle *h, int err) NEVER
 void handle_check(struct fs *fs, uint64_t node) NEVER
 const struct file_lock *holder_lock_of(const struct handle *h) NEVER
+const struct file_lock *holder_locks(const struct inode *in) NEVER
 bool kernel_drop_file(struct fs *fs, fuse_ino_t node) NEVER
 bool locked_has_lost(const struct inode *in, pid_t session) NEVER
 void replay_size(struct fs *fs, fuse_ino_t node, int wait_ms, replay_size_cb done, void *data) NEVER
+bool section_has_holder(const struct section *s, pid_t tid) NEVER
 bool size_is_taken(struct inode *in, int64_t committed) NEVER
 void size_taken(struct inode *in, uint64_t doubts) NEVER
 void work_start(struct fs *fs, work_run_cb run, fuse_req_t req, pending_settle_cb settle, void *data) NEVER
