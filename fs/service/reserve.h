@@ -3,7 +3,8 @@
  * The store checks the quota at a commit, but many programs miss the error of a close. So each
  * change that comes through a mount reserves the bytes that it adds, until it has its result, and
  * an open file does so at each write (fs/mount/file/quota.h). A mount has one counter of them, from
- * which a caller subtracts its bytes in the end. Other members know nothing of it. Any thread. */
+ * which a caller subtracts its bytes in the end. Other members know nothing of it, so the store
+ * lets the commit of an open file exceed the quota (STORE_RESERVED). Any thread. */
 #ifndef QFS_FS_SERVICE_RESERVE_H
 #define QFS_FS_SERVICE_RESERVE_H
 

@@ -19,10 +19,17 @@ static int edit_content(struct store *s, const struct store_op *op, const struct
     return err ? err : store_edits_apply(op->edits, op->n_edits, (uint64_t)n->size, (uint64_t)max, &s->scratch);
 }
 
-static int save_content(struct store *s, struct txn *t, struct node *n)
+static bool may_exceed_quota(const struct store *s, const struct store_op *op, int64_t growth)
+{
+    return s->st.level >= STORE_RESERVED_LEVEL && (op->flags & STORE_RESERVED) &&
+           s->st.live_bytes + growth - s->st.quota <= STORE_QUOTA_EXCESS_MAX;
+}
+
+static int save_content(struct store *s, struct txn *t, const struct store_op *op, struct node *n)
 {
     struct store_bytes content = {s->scratch.data, s->scratch.len};
-    int err = quota_check(s, node_growth(n) + (int64_t)content.len - n->size);
+    const int64_t growth = node_growth(n) + (int64_t)content.len - n->size;
+    int err = may_exceed_quota(s, op, growth) ? 0 : quota_check(s, growth);
 
     if (!err)
         err = allowance_check(s, t, allowance_row(0, (int64_t)content.len));
@@ -47,7 +54,7 @@ static int commit_existing(struct store *s, struct txn *t, const struct store_op
         n->version++;
     }
     attr_apply(n, t, &attrs);
-    return op->n_edits ? save_content(s, t, n) : node_save(s, t, n, STORE_EV_ATTRIB, NULL);
+    return op->n_edits ? save_content(s, t, op, n) : node_save(s, t, n, STORE_EV_ATTRIB, NULL);
 }
 
 static int commit_new(struct store *s, struct txn *t, const struct store_op *op, struct node *n)
@@ -69,7 +76,7 @@ static int commit_new(struct store *s, struct txn *t, const struct store_op *op,
     if (op->valid & STORE_ATTR_LEASE)
         n->lease = op->lease;
     if (!err)
-        err = save_content(s, t, n);
+        err = save_content(s, t, op, n);
     if (!err && !touched)
         err = node_touch(s, t, &dir, 0);
     node_fini(&dir);

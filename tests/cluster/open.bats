@@ -58,6 +58,19 @@ teardown() {
     wait_until 60 file_is 3 "$T" $'old\none\ntwo'
 }
 
+@test "a write that was accepted is stored, although another machine has taken its room in the quota" {
+    head -c 1M /dev/zero >"$M1/$T.filler" # no quota is smaller
+    echo $(($(said_by 1 bytes) + 100000)) >"$M1/.quorum/config/quota"
+    actor_start A setsid
+    A open 3 "$M1/$T" wct
+    A fill 3 x 60000
+    write_on 2 "$T.other" "$(printf %060000d 0)"
+    A close 3
+    same size "$(stat -c %s "$M3/$T")" 60000
+    fails_with 'No space left' write_on 3 "$T.late" more
+    echo 2G >"$M1/.quorum/config/quota"
+}
+
 # lags: member 3 applies each entry late from now on, so that what it has by itself is old.
 lags() {
     needs_failpoints

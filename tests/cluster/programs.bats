@@ -3,7 +3,7 @@
 load ../lib/harness
 load ../lib/cluster
 load ../lib/readers
-setup_file() { cluster_file 3 && allow_readers && readers_add r1; }
+setup_file() { may_stop_timed_commits && cluster_file 3 && allow_readers && readers_add r1; }
 teardown_file() { readers_end && cluster_file_end; }
 setup() { enter_cluster_test; }
 teardown() {
@@ -13,6 +13,7 @@ teardown() {
 
 programs() { # programs COUNT [JUDGE [TREE]]
     local reference=$QFS_ROOT/$T
+    [ -n "${2:-}" ] || no_timed_commits
     mkdir "$M1/$T" "$reference"
     mount -t tmpfs none "$reference"
     within 300 python3 -B "$BATS_TEST_DIRNAME/../programs/${2:-run}.py" \

@@ -8,7 +8,7 @@ load ../lib/api
 load ../lib/readers
 
 setup_file() {
-    api_cluster_file 3 && allow_readers || return 1
+    created_by_old && api_cluster_file 3 && allow_readers || return 1
     export ER PKI=$QFS_ROOT/pki SOCKET=$QFS_ROOT/socket TLS
     ER=127.0.0.1:$(free_port) TLS=127.0.0.1:$(free_port)
     mkdir "$PKI"

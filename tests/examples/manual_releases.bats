@@ -63,7 +63,7 @@ write_app() { types "host1# mkdir -p /mnt/q/app/run && echo 'listen $1;' >/mnt/q
     runs 1 0.11.0
     reads_greeting 1 hello
     installs this 1
-    types releases.md#upgrading 'host1# quorumfs config get level | grep -x 8'
+    types releases.md#upgrading 'host1# quorumfs config get level | grep -x 9'
 }
 
 @test "a release is skipped, the level is raised, and the backup leads back" {

@@ -7,6 +7,7 @@ load ../lib/linger
 
 setup_file() {
     export PATIENT=(--session-ttl 10s) QUORUMFS_CLOSE_TIMEOUT=10m
+    may_stop_timed_commits
     cluster_file 2
     allow_log 'commit of .* failed|majority|2 voters|lock: '
     export QUORUMFS_TIMEOUT=3s
@@ -176,6 +177,7 @@ begin_close() {
 }
 
 @test "the next daemon drops it with the lock of its job" {
+    no_timed_commits
     A open 9 "$F.lock" wc
     A flock 9 x
     A open 3 "$F" wa
@@ -226,6 +228,7 @@ use_short_close_timeout() { on 1 restart HUP --close-timeout 8s && wait_until 30
 
 @test "a restart drops the writes behind an unfinished commit, and keeps those to other files" {
     needs_failpoints
+    no_timed_commits
     QUORUMFS_FAILPOINTS=replica.committed=hold:$QFS_ROOT/hold on 1 restart HUP
     wait_until 30 write_on 1 "$T" old
     actor_start C setsid

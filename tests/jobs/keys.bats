@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # A write through leases/NAME/keys is for the name: a service registers while its old lease ends.
 load ../lib/harness
-setup_file() { mount_file; }
+setup_file() { may_stop_timed_commits && mount_file; }
 teardown_file() { unmount_file; }
 teardown() { leave_test; }
 
@@ -76,6 +76,7 @@ is_registered() { holds f "$1" && holds "$NEW/$KEY" "$1" && same lease "$(fact f
 }
 
 @test "any other commit fails, and so does a later write, whose error a shell sees" {
+    no_timed_commits
     allow_log 'commit of .* failed'
     A open 3 "$NEW/$KEY" wca
     A write 3 more

@@ -2,7 +2,7 @@
 # A slow `cmd > f` over a clean restart. mount/linger.bats has what a crash does to it.
 load ../lib/harness
 load ../lib/linger
-setup_file() { mount_file; }
+setup_file() { may_stop_timed_commits && mount_file; }
 teardown_file() { unmount_file; }
 
 setup() {
@@ -146,6 +146,7 @@ holder_starts() {
 }
 
 @test "a later crash does not bring back what was saved and then committed" {
+    no_timed_commits
     may_drop
     A open 3 "$T/f" wa
     A write 3 +one

@@ -127,6 +127,14 @@ fails_with() {
     fi
 }
 
+# The daemon commits appends and locked files after a second. A case that needs each commit at a
+# certain step calls no_timed_commits, and its file calls may_stop_timed_commits before its daemons start.
+may_stop_timed_commits() {
+    export QFS_TEST_FAILPOINTS=${QFS_TEST_FAILPOINTS:+$QFS_TEST_FAILPOINTS,}fs.commit.no_rest=while:$BATS_FILE_TMPDIR/no_rest
+}
+no_timed_commits() { touch "$BATS_FILE_TMPDIR/no_rest"; }
+resume_timed_commits() { rm -f "$BATS_FILE_TMPDIR/no_rest"; }
+
 needs_quorumfs() { # for what tmpfs does not have
     [ "$QFS_TEST_ON" = quorumfs ] || skip "says nothing about $QFS_TEST_ON"
 }
@@ -467,6 +475,7 @@ enter_test() {
 
 leave_test() {
     local rc=0
+    resume_timed_commits
     actors_end
     cd / || return 1
     within 60 rm -rf "$T" || { fail "the test's directory was not removed: status $?"; rc=1; }

@@ -2,7 +2,8 @@
  * of stores that forget, and to one that never does, which check_model vouches for. Between any two
  * steps of forgetting, for random paths and revisions:
  *
- *   1. A read is exact or refused, and never refused from the floor on.
+ *   1. A read is exact or refused, and never refused from the floor on. So is one by time, whatever
+ *      the clocks of the writers say.
  *   2. The log from the floor on is complete, with authors, and history/ has just what it lists.
  *   3. A directory below its share loses nothing, unless the root itself keeps changing.
  *   4. The kept bytes are within the budget, and the check finds the tables sound.
@@ -15,6 +16,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/base/units.h"
+#include "store/db/reader.h"
 #include "store/state/prune.h"
 #include "tests/model/pair.h"
 
@@ -27,6 +30,8 @@
             PAIR_FAIL(&p, "path \"%s\", floor %" PRId64 ": not %s", path, floor_rev, #condition); \
     } while (0)
 
+#define YEAR (SECOND * 86400 * 365) /* by which the clocks of some writers are wrong */
+
 enum { BUDGET = 96 << 10, OPS_MAX = 4, PATH_SIZE = 1024, WHOLE_REVISIONS = 40 };
 
 static struct pair p;
@@ -37,7 +42,8 @@ static bool is_random;
 static const char *path = ""; /* that is being compared */
 static int64_t floor_rev;     /* its floor */
 static bool is_root_busy;     /* the root's own changes are the cause of that */
-static int64_t n_kept_reads, n_refused, n_kept_events;
+static int64_t n_kept_reads, n_refused, n_kept_events, n_early_times;
+static int64_t began_ns;
 
 static const char *const names[] = {"a", "b", "c", "d", "e"};
 static const char *const dirs[] = {"hot",   "hot",  "hot",    "hot",  "hot", "hot/d", "hot/d",
@@ -83,7 +89,7 @@ static int apply(const struct store_op *ops, size_t n)
                                 .seq = seq,
                                 .acked = acked,
                                 .member = 1,
-                                .time_ns = p.time_ns,
+                                .time_ns = p.time_ns + (some(20) ? 0 : YEAR * ((int)some(3) - 1)),
                                 .pid = (int32_t)seq,
                                 .comm = "model",
                                 .author.name[STORE_AUTHOR_MESSAGE] = message,
@@ -92,7 +98,9 @@ static int apply(const struct store_op *ops, size_t n)
     int err;
 
     snprintf(message, sizeof message, "message %" PRIu64, seq);
+    p.time_ns += some(150) * MS;
     err = pair_apply(&p, &cmd);
+    whole.time_ns = p.time_ns;
     if (ops->kind == STORE_OP_COMPACT)
         cmd.ops = &nothing;
     EXPECT(!kit_apply(&whole, &cmd, 1) && (cmd.ops == &nothing || whole.res.err == err));
@@ -258,35 +266,41 @@ static bool are_equal(const struct buf *a, const struct buf *b)
     return a->len == b->len && (!a->len || !memcmp(a->data, b->data, a->len));
 }
 
-static void compare_tree(int64_t at, uint64_t ino)
+/* What is read at `at` has to be the state of `meant`. */
+static void compare_tree(int64_t at, int64_t meant, uint64_t ino)
 {
     struct buf is = {0}, want = {0};
 
-    if (is_answered(at, read_inode(&p.a, at, ino, &is), read_inode(&whole, at, ino, &want)))
+    if (is_answered(at, read_inode(&p.a, at, ino, &is), read_inode(&whole, meant, ino, &want)))
         EXPECT(are_equal(&is, &want));
     buf_fini(&is);
     buf_fini(&want);
     for (size_t i = 0; store_ino_kind(ino) == STORE_DIR && i < COUNT(names); i++) {
-        const uint64_t child = kit_lookup(&whole, at, ino, names[i]);
+        const uint64_t child = kit_lookup(&whole, meant, ino, names[i]);
         struct store_attr a;
         const int err = store_lookup(p.a.r, at, ino, names[i], 1, &a);
 
         if (is_answered(at, err, child ? 0 : QE_NOENT) && child)
             EXPECT(a.ino == child);
-        if (child)
-            compare_tree(at, child);
+        if (child && (at == meant || !err))
+            compare_tree(at, meant, child);
     }
+}
+
+static void compare_states(int64_t at, int64_t meant)
+{
+    struct store_attr is, want;
+    const int err = resolve(&whole, meant, path, &want);
+
+    if (is_answered(at, resolve(&p.a, at, path, &is), err) && !err)
+        EXPECT(is.ino == want.ino);
+    if (!err && (at == meant || !resolve(&p.a, at, path, &is)))
+        compare_tree(at, meant, want.ino);
 }
 
 static void compare_state(int64_t at)
 {
-    struct store_attr is, want;
-    const int err = resolve(&whole, at, path, &want);
-
-    if (is_answered(at, resolve(&p.a, at, path, &is), err) && !err)
-        EXPECT(is.ino == want.ino);
-    if (!err)
-        compare_tree(at, want.ino);
+    compare_states(at, at);
 }
 
 /* ---- Comparing logs ---- */
@@ -356,20 +370,35 @@ static void compare_log(int64_t after, int64_t last)
     buf_fini(&want.lines);
 }
 
-/* A time may lead to an earlier revision, but only to one at which the path was the same. From the
- * compacted revision on, times are those of table time, which knows only tenths of a second. */
-static void compare_time(int64_t at)
+/* A part of the log is complete unless the check refuses it, which it never does from the floor on.
+ */
+static void compare_check(int64_t after)
 {
-    const int64_t compacted = kit_glance(&p.a).compacted;
-    struct log missed = {&whole};
-    struct store_revision r;
-    int64_t found;
+    const int64_t last = after + 1 + some(20);
+    const int err = store_check_kept(p.a.r, &(struct store_today){0}, kit_str(path), after, last);
 
-    if (store_revision_after(whole.r, at - 1, &r) || store_rev_at(p.a.r, r.time_ns, &found) ||
-        found < floor_rev || found >= compacted || r.rev > compacted)
+    EXPECT(!err || (err == QE_STALE && after < floor_rev));
+    if (!err && after <= rev)
+        compare_log(after, last);
+}
+
+/* A time may lead to an earlier revision, at which the path was the same or cannot be read. */
+static void compare_time(int64_t time_ns)
+{
+    struct log missed = {&whole};
+    int64_t found;
+    const int err = store_rev_at(p.a.r, time_ns, &found);
+
+    EXPECT(!store_rev_at(whole.r, time_ns, &missed.last));
+    EXPECT(!err || (err == QE_STALE && missed.last <= kit_glance(&p.a).compacted));
+    if (err)
         return;
-    missed.last = r.rev;
-    EXPECT(found <= r.rev && !store_events(whole.r, found, append_event, &missed));
+    EXPECT(found == missed.last || (found < missed.last && found < kit_glance(&p.a).compacted));
+    n_early_times += found < missed.last;
+    compare_states(found, missed.last);
+    if (found < floor_rev)
+        return;
+    EXPECT(!store_events(whole.r, found, append_event, &missed));
     EXPECT(missed.lines.len == 0);
 }
 
@@ -444,8 +473,9 @@ static void compare_some_path(void)
     compare_state(floor_rev + some((uint64_t)(rev - floor_rev + 1)));
     compare_state(floor_rev - some(floor_rev < 20 ? (uint64_t)floor_rev : 20));
     compare_state(1 + some((uint64_t)rev));
+    compare_check(floor_rev - some(floor_rev < 9 ? (uint64_t)floor_rev : 9) + some(9));
     compare_log(floor_rev, floor_rev + (some(10) ? 60 : rev));
-    compare_time(1 + some((uint64_t)rev));
+    compare_time(began_ns + some((uint64_t)(p.time_ns - began_ns) / MS) * MS + 1);
     compare_versions();
 }
 
@@ -463,6 +493,34 @@ static void take_steps(unsigned n)
 {
     for (bool more = true; more && n > 0; n--)
         EXPECT(!store_maintain(p.a.s, 0, false, &more));
+}
+
+/* ---- Forgetting between the slices of a search ---- */
+
+static bool is_searching;
+
+void __real_reader_close_at(struct store_reader *r);
+void __wrap_reader_close_at(struct store_reader *r);
+
+void __wrap_reader_close_at(struct store_reader *r)
+{
+    __real_reader_close_at(r);
+    if (is_searching && !r->depth)
+        take_steps(20);
+}
+
+/* Who has read the log asks for the floor afterwards. So it has to cover all that was gone before.
+ */
+static void search_while_forgetting(void)
+{
+    int64_t found;
+
+    compact();
+    find_floor(PICK(dirs));
+    is_searching = true;
+    EXPECT(!store_floor(p.a.r, &(struct store_today){0}, kit_str(path), 0, &found, NULL));
+    is_searching = false;
+    EXPECT(found + (found == 0) >= floor_rev);
 }
 
 static void apply_one(struct store_op op)
@@ -488,6 +546,7 @@ static void begin(int commands)
     for (size_t i = 0; i < COUNT(fixed); i++)
         apply_one(naming(STORE_OP_MKDIR, ROOT, fixed[i]));
     quiet_from = rev;
+    began_ns = p.time_ns;
 }
 
 int main(int argc, char **argv)
@@ -496,6 +555,7 @@ int main(int argc, char **argv)
     const char *victim = getenv("KEPT_VICTIM");
 
     is_random = victim && !strcmp(victim, "random");
+    EXPECT(!setenv("QUORUMFS_TEST_FLOOR_SLICE", "2", 1));
     begin(commands);
     for (int i = 1; i <= commands; i++) {
         change();
@@ -506,8 +566,10 @@ int main(int argc, char **argv)
             take_steps(5);
             apply_one((struct store_op){.kind = STORE_OP_LEVEL, .rev = STORE_KEPT_LEVEL});
         }
-        if (some(40) == 0)
+        if (some(80) == 0)
             compact();
+        if (some(80) == 0)
+            search_while_forgetting();
         take_steps(some(6));
         if (some(4) == 0)
             compare_some_path();
@@ -519,7 +581,7 @@ int main(int argc, char **argv)
     printf("kept: below the compacted revision, %" PRId64 " reads were answered and %" PRId64
            " refused, and %" PRId64 " events compared\n",
            n_kept_reads, n_refused, n_kept_events);
-    EXPECT(commands < 1000 || (n_kept_reads && n_refused && n_kept_events));
+    EXPECT(commands < 1000 || (n_kept_reads && n_refused && n_kept_events && n_early_times));
     kit_fini(&whole);
     pair_end(&p, "kept");
     return 0;

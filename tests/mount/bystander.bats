@@ -3,7 +3,7 @@
 # shellcheck disable=SC2030,SC2031,SC2154
 load ../lib/harness
 load ../lib/linger
-setup_file() { mount_file; }
+setup_file() { may_stop_timed_commits && mount_file; }
 teardown_file() { unmount_file; }
 setup() { enter_test && started=(); }
 teardown() {
@@ -54,6 +54,7 @@ copies_beside_appender() { # copies_beside_appender COMMAND...
 }
 
 @test "a bystander that has mapped or sent a file gets the size of what it reads" {
+    no_timed_commits
     within 300 python3 -B "$BATS_TEST_DIRNAME/../programs/bystander.py" "$QFS_SEED" \
         "$(rounds_of 18 300)" "$T"
 }

@@ -1,6 +1,6 @@
 # Commits that fail: told as early as it is known, by close, and by sync; and never taking effect later.
 load ../lib/harness
-setup_file() { mount_file; }
+setup_file() { may_stop_timed_commits && mount_file; }
 teardown_file() { unmount_file; }
 setup() { enter_test; }
 teardown() {
@@ -138,6 +138,7 @@ leave_room() { # leave_room SIZE: the quota is that much above what is used; it 
 }
 
 @test "writing after a failed commit commits only what came after it" {
+    no_timed_commits
     needs_quorumfs
     allow_log 'commit'
     put f 'old\n'

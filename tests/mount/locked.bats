@@ -6,19 +6,16 @@ setup_file() {
     root_file || return
     local points="fs.commit.fail=while:$QFS_ROOT/fail,store.commit=hold:$QFS_ROOT/commits"
     points+=",fs.entry.late=while:$QFS_ROOT/lookups,fs.entry.hold=hold:$QFS_ROOT/lookups"
-    points+=",fs.commit.no_rest=while:$QFS_ROOT/no_rest"
+    may_stop_timed_commits
     QUORUMFS_FAILPOINTS=$points daemon_start
 }
 teardown_file() { unmount_file; }
 setup() { enter_test; }
 teardown() {
-    rm -f "$QFS_ROOT"/{fail,commits,lookups,no_rest}
+    rm -f "$QFS_ROOT"/{fail,commits,lookups}
     [ "$QFS_TEST_ON" = tmpfs ] || kill -CONT "$(daemon_pid)"
     leave_test
 }
-
-# A locked file is committed after a second of rest. Some cases need each commit at a certain step.
-no_idle_commits() { touch "$QFS_ROOT/no_rest"; }
 
 # ---- Contents and sizes ----
 
@@ -94,7 +91,7 @@ for i in range(30):
 # A has locked f, and has it open by two nodes: 3 is of an alias, and 4 is of the real one.
 two_nodes() {
     needs_quorumfs
-    no_idle_commits
+    no_timed_commits
     actor_start A
     actor_start B setsid
     A open 3 f +c

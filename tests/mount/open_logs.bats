@@ -6,8 +6,8 @@ load ../lib/linger
 
 setup_file() {
     root_file || return
-    local points="fs.commit.fail=while:$QFS_ROOT/fail,fs.commit.no_rest=while:$QFS_ROOT/no_rest"
-    export QUORUMFS_FAILPOINTS=$points,store.commit=hold:$QFS_ROOT/commits
+    may_stop_timed_commits
+    export QUORUMFS_FAILPOINTS=fs.commit.fail=while:$QFS_ROOT/fail,store.commit=hold:$QFS_ROOT/commits
     daemon_start
 }
 teardown_file() { unmount_file; }
@@ -20,12 +20,12 @@ setup() {
 }
 
 teardown() {
-    rm -f "$QFS_ROOT"/{fail,no_rest,commits}
+    rm -f "$QFS_ROOT"/{fail,commits}
     leave_test
 }
 
 lines_of() { paste -sd, "$1" 2>/dev/null; }
-no_timed_commits() { touch "$QFS_ROOT/no_rest"; }
+dirty_files_here() { M1=$MNT dirty_files; }
 failed_commits() { grep -c 'commit of .* failed' "$MNT.log"; }
 
 @test "others get the lines of a log that stays open, be it old, new, or written behind an lseek" {
@@ -92,8 +92,6 @@ assert os.stat(sys.argv[1]).st_size == size' "$F"
     rm "$QFS_ROOT/commits"
     becomes log old,one,two lines_of "$F"
 }
-
-dirty_files_here() { M1=$MNT dirty_files; }
 
 @test "a log that is rotated and compressed keeps its last lines" {
     no_timed_commits
@@ -166,6 +164,6 @@ print(written)' "$F" "$S/began" >"$S/written" 3>&- &
     A write 3 $'one\n'
     restart HUP
     holds "$F" 'old\n'
-    rm "$QFS_ROOT/no_rest"
+    resume_timed_commits
     becomes log old,one lines_of "$F"
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # Random programs of several processes on one member, beside a tmpfs: see tests/programs/run.py.
 load ../lib/harness
-setup_file() { mount_file; }
+setup_file() { may_stop_timed_commits && mount_file; }
 teardown_file() { unmount_file; }
 setup() { enter_test; }
 teardown() {
@@ -11,6 +11,7 @@ teardown() {
 
 # bats test_tags=slow
 @test "random programs that keep to their locks get the results of a tmpfs" {
+    no_timed_commits
     mount -t tmpfs none "$S"
     within 300 python3 -B "$BATS_TEST_DIRNAME/../programs/run.py" "$QFS_SEED" \
         "$(rounds_of 20 300)" "$S" "$T"

@@ -5,13 +5,14 @@ load ../lib/harness
 load ../lib/linger
 setup_file() {
     root_file || return
-    export QUORUMFS_FAILPOINTS="fs.commit.fail=while:$QFS_ROOT/fail,fs.commit.no_rest=while:$QFS_ROOT/no_rest"
+    export QUORUMFS_FAILPOINTS="fs.commit.fail=while:$QFS_ROOT/fail"
+    may_stop_timed_commits
     daemon_start && allow_restarts
 }
 teardown_file() { unmount_file; }
 setup() { started=() && enter_test; }
 teardown() {
-    rm -f "$QFS_ROOT"/{fail,no_rest}
+    rm -f "$QFS_ROOT/fail"
     kill "${started[@]}" 2>/dev/null || true
     leave_test
 }
@@ -112,7 +113,7 @@ begin() {
 }
 
 @test "lines that were appended under a lock are committed, also behind older ones" {
-    touch "$QFS_ROOT/no_rest"
+    no_timed_commits
     begin
     put log 1
     A open 3 log wa

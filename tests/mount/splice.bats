@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # Programs that read by sendfile(2) or splice(2), or under a shared flock, get one version.
 load ../lib/harness
-setup_file() { mount_file; }
+setup_file() { may_stop_timed_commits && mount_file; }
 teardown_file() { unmount_file; }
 setup() { enter_test; }
 teardown() { leave_test; }
@@ -10,12 +10,14 @@ senders() { within 60 python3 "$BATS_TEST_DIRNAME/senders.py" "$@"; }
 
 @test "copiers and servers get one version, whatever a writer does after their open" {
     needs_whole_sendfile
+    no_timed_commits
     senders disturb f by_sendfile by_splice by_server
 }
 
 @test "copiers do so also if Yama hides their calls, and servers still get the file" {
     needs_whole_sendfile
     needs_failpoints
+    no_timed_commits
     daemon_stop
     QUORUMFS_FAILPOINTS=fs.call.forbidden=error daemon_start
     senders disturb "$T/f" by_sendfile by_splice

@@ -1,7 +1,7 @@
 # What a program reads is one version of a file, and the size that it is told is that version's: whoever writes, in whatever session, and however long
 # the file is kept open.
 load ../lib/harness
-setup_file() { mount_file; }
+setup_file() { may_stop_timed_commits && mount_file; }
 teardown_file() { unmount_file; }
 setup() { enter_test; }
 teardown() { leave_test; }
@@ -113,6 +113,7 @@ assert torn == 0, "%d torn" % torn'
 @test "who asks for the size all the time is never told one that a writer has not committed" {
     needs_quorumfs
     local rounds=$(rounds_of 100 2000)
+    no_timed_commits
     [[ ${QUORUMFS_READS-} == cached && -z ${QUORUMFS_FAILPOINTS-}${QFS_TEST_FAILPOINTS-} ]] || rounds=100 # the kernel may keep nothing, and then each stat is a request
     put f "$(printf 'a%.0s' {1..50})"
     within 60 python3 -c '

@@ -112,7 +112,7 @@ survives_cut() { # survives_cut SEED
 # The hunt also takes the way back to 0.11.0.
 survives_cuts() { # survives_cuts TYPE SIZE
     local round old
-    ! in_hunt || old=$("$QFS_LIB/release.sh")
+    ! in_hunt || { old=$("$QFS_LIB/release.sh") && created_by_old; }
     cluster_on "$@"
     record_a_life
     for round in $(seq "${QFS_CUTS:-10}"); do

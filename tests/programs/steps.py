@@ -196,7 +196,7 @@ def check_before_close(world: World, process: Process, chance: Random) -> None:
     world.both(process, "close", fd)
 
 
-# ---- Without a lock: edits are private until they are committed ----
+# ---- Without a lock: edits are private until they are committed, which no timer does here ----
 
 
 def edit(world: World, process: Process, chance: Random) -> None:
@@ -387,6 +387,10 @@ def rename(world: World, process: Process, chance: Random) -> None:
         file = world.files.pop(source)
         for opened in process.opens_of(file):
             commit(world, process, opened)
+        for other in world.processes:  # a rename commits the appends on its machine
+            for opened in other.opens_of(file):
+                if other.member == process.member and "a" in opened.flags:
+                    commit(world, other, opened)
         world.both(process, "rename", source, target)
         if target in world.files:
             world.files[target].name = None

@@ -29,7 +29,7 @@ restores_whole() { # restores_whole SOURCE NAME
     daemon_stop
 }
 
-@test "its data directories and its backup open whole, at level 7 or its own, and at level 8" {
+@test "its data directories and its backup open whole, at level 7 or its own, and at level 9" {
     local id level=7
     ! printf '%s\n' 0.11.0 "$RELEASE" | sort -VC || level=8
     unpack_cluster "data-$RELEASE" cluster
@@ -45,8 +45,8 @@ restores_whole() { # restores_whole SOURCE NAME
     wait_until 120 all_say 'checksums: yes'
     wait_until 30 hashes_agree
 
-    wait_until 60 quorumfs config set level 8 --mount m1
-    wait_until 30 all_say 'level: 8'
+    wait_until 60 quorumfs config set level 9 --mount m1
+    wait_until 30 all_say 'level: 9'
     is_whole m3
     all_killed
     for id in $(members); do quorumfs check "d$id"; done

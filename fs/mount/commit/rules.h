@@ -26,12 +26,12 @@ enum operation {
  * does not wait for. */
 enum rule_first {
     FIRST_NOTHING,
-    FIRST_UNASKED, /* only that */
+    FIRST_UNASKED,    /* only that */
     FIRST_FOREGROUND, /* the same, but a descriptor that only writes passes commits of appends.h */
-    FIRST_WAIT,    /* it waits for all commits on their way */
-    FIRST_APPENDS, /* it commits edits that only append */
-    FIRST_OLD,     /* it commits edits of an old content */
-    FIRST_COMMIT,  /* it commits all edits, except the call's own */
+    FIRST_WAIT,       /* it waits for all commits on their way */
+    FIRST_APPENDS,    /* it commits edits that only append */
+    FIRST_OLD,        /* it commits edits of an old content */
+    FIRST_COMMIT,     /* it commits all edits, except the call's own */
 };
 
 /* What the operation itself does. */

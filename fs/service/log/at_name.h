@@ -18,7 +18,7 @@ enum at_kind {
 enum at_kind at_name_parse(const char *name, int64_t *value);
 
 /* The revision that the name means now. QE_NOENT: there was no tree yet; QE_STALE: it is compacted;
- * QE_RANGE: it is to come. */
+ * QE_RANGE: it is to come; QE_NODATA: the revisions of that time have no times. */
 int at_rev(const struct service *sv, enum at_kind kind, int64_t value, int64_t *rev);
 
 #endif

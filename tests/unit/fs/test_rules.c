@@ -28,7 +28,9 @@ static const struct {
     [OP_OPEN_TRUNC] = {"O_TRUNC", false, {"commit", NULL, "", "void", "", "", ""}},
     [OP_RIGHTS] = {"chmod", true, {"wait join", NULL, NULL, "wait join", "wait join", "", ""}},
     [OP_FSYNC] = {"fsync", false, {"report", "report", "", "report", "report", "", ""}},
-    [OP_RENAME] = {"rename", true, {"report", NULL, NULL, "report", "report", "appends", "appends"}},
+    [OP_RENAME] = {"rename",
+                   true,
+                   {"report", NULL, NULL, "report", "report", "appends", "appends"}},
     [OP_UNLOCK] = {"unlock", false, {"report", "report", "", "", "", "", ""}},
 };
 

@@ -533,6 +533,171 @@ static void the_check_finds_damage_in_the_kept_history(void **state)
     assert_found("UPDATE ver SET value = x'74726166666978' WHERE seq >> 20 = 4", "wrong checksum");
 }
 
+/* ---- Times ---- */
+
+static int64_t revision_at(struct kit *k, int64_t time_ns)
+{
+    int64_t rev;
+
+    OK(store_rev_at(k->r, time_ns, &rev));
+    return rev;
+}
+
+static int64_t pause_for_an_hour(struct kit *k)
+{
+    k->time_ns += HOUR_NS;
+    return k->time_ns - HOUR_NS / 2;
+}
+
+static void a_busy_file_does_not_seem_missing_at_a_time_when_it_was_there(void **state)
+{
+    struct kit *k = *state;
+    const uint64_t dir = make_dir(k, ROOT, "app");
+    struct store_attr attr;
+    int64_t then;
+
+    change_secret(k, dir, "conf");
+    pause_for_an_hour(k);
+    rewrite(k, dir, "state", 20);
+    then = pause_for_an_hour(k);
+    rewrite(k, dir, "state", MANY);
+    settle(k);
+    assert_int_equal(store_lookup(k->r, revision_at(k, then), dir, "state", 5, &attr), QE_STALE);
+    kit_assert_content(k, revision_at(k, then), kit_lookup(k, STORE_HEAD, dir, "conf"), "new");
+}
+
+static void a_writer_with_a_wrong_clock_misdates_nothing(void **state)
+{
+    struct kit *k = *state;
+    const struct store_op op = {.kind = STORE_OP_MKDIR,
+                                .parent = ROOT,
+                                .name = B("other"),
+                                .new_ino = kit_ino(k, STORE_DIR)};
+    struct store_command cmd;
+    int64_t then;
+
+    OK(kit_put(k, ROOT, "conf", SECRET));
+    then = pause_for_an_hour(k);
+    OK(kit_put(k, ROOT, "conf", "new"));
+    cmd = kit_command(k, &op, 1);
+    cmd.time_ns -= 10000 * HOUR_NS;
+    OK(kit_apply(k, &cmd, 1));
+    pause_for_an_hour(k);
+    rewrite(k, ROOT, "busy", 1);
+    settle(k);
+    assert_secret(k, revision_at(k, then), ROOT, "conf");
+}
+
+static void the_time_in_the_log_names_its_revision(void **state)
+{
+    struct kit *k = *state;
+    const int64_t rev = change_secret(k, ROOT, "conf"), logged = k->time_ns;
+
+    pause_for_an_hour(k);
+    rewrite(k, ROOT, "busy", 2);
+    settle(k);
+    assert_int_equal(revision_at(k, logged), rev + 1);
+}
+
+static void a_time_that_0_11_has_not_kept_is_refused_and_still_expires(void **state)
+{
+    struct kit *k = *state;
+    const int64_t rev = change_secret(k, ROOT, "conf"), then = pause_for_an_hour(k);
+
+    pause_for_an_hour(k);
+    rewrite(k, ROOT, "busy", 1);
+    settle(k);
+    OK(conn_exec(&k->s->conn, "DELETE FROM time WHERE t < (SELECT max(t) FROM time)"));
+    assert_int_equal(store_rev_at(k->r, then, &(int64_t){0}), QE_NODATA);
+    assert_secret(k, rev, ROOT, "conf");
+    OK(kit_set(k, "retain", "revisions:1000,time:1h"));
+    assert_true(lead(k, k->time_ns, false));
+    assert_int_equal(kit_glance(k).forgotten, rev + 1);
+}
+
+static void the_times_of_forgotten_changes_go_too(void **state)
+{
+    struct kit *k = *state;
+
+    for (int i = 0; i < 10 * MANY; i++) {
+        k->time_ns += STORE_TIME_STEP_NS;
+        rewrite(k, ROOT, "busy", 1);
+        if (i % 50 == 49)
+            settle(k);
+    }
+    assert_in_range(number(k, "SELECT count(*) FROM time"), 100,
+                    3 * number(k, "SELECT count(*) FROM ver"));
+}
+
+/* ---- Large trees ---- */
+
+static void a_file_that_was_saved_once_outlasts_many_busy_neighbours(void **state)
+{
+    struct kit *k = *state;
+    static const char large[4 << 10] = SECRET;
+    int64_t rev;
+
+    OK(kit_put_bytes(k, ROOT, "site.conf", large, sizeof large));
+    rev = head(k);
+    OK(kit_put(k, ROOT, "site.conf", "new"));
+    for (int i = 0; i < 40; i++) {
+        char name[16];
+
+        snprintf(name, sizeof name, "beat%d", i);
+        rewrite(k, ROOT, name, 20);
+    }
+    settle(k);
+    assert_true(floor_for(k, 0, "site.conf", "") <= rev);
+}
+
+/* A revision replaces all files of the directory. */
+static void deploy(struct kit *k, uint64_t dir, int n_files, bool replaces)
+{
+    enum { BATCH = 500 };
+    static struct store_op ops[2 * BATCH];
+    static char names[BATCH][16];
+
+    for (int first = 0; first < n_files; first += BATCH) {
+        size_t n = 0;
+
+        for (int i = 0; i < BATCH; i++) {
+            struct store_op op = {.kind = STORE_OP_UNLINK, .parent = dir};
+
+            snprintf(names[i], sizeof *names, "%d", first + i);
+            op.name = kit_str(names[i]);
+            if (replaces)
+                ops[n++] = op;
+            op.kind = STORE_OP_CREATE;
+            op.new_ino = kit_ino(k, STORE_FILE);
+            ops[n++] = op;
+        }
+        OK(kit_ops(k, ops, n));
+    }
+}
+
+static void a_search_that_gives_up_keeps_what_it_has_proven(void **state)
+{
+    struct kit *k = *state;
+    const uint64_t dir = make_dir(k, ROOT, "conf");
+    int64_t first = 0, last_but_one = 0;
+
+#ifndef QFS_FAILPOINTS
+    skip();
+#endif
+    for (int i = 0; i < 8; i++) {
+        first = i == 1 ? head(k) : first;
+        last_but_one = head(k);
+        deploy(k, dir, 500, i > 0);
+    }
+    keep_within(k, INT64_C(1) << 30);
+    kit_compact_all(k);
+    assert_true(floor_for(k, 0, "conf", "") <= first);
+    OK(setenv("QUORUMFS_TEST_FLOOR_VISITS", "1500", 1));
+    assert_in_range(floor_for(k, 0, "conf", ""), first + 1, last_but_one);
+    OK(store_check_kept(k->r, &(struct store_today){0}, B("conf"), first, first + 1));
+    OK(unsetenv("QUORUMFS_TEST_FLOOR_VISITS"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -554,6 +719,13 @@ int main(void)
         KIT_TEST(a_disk_that_fills_shrinks_the_budget),
         KIT_TEST(names_that_come_and_go_leave_nothing_behind),
         KIT_TEST(each_step_of_forgetting_changes_few_rows),
+        KIT_TEST(a_busy_file_does_not_seem_missing_at_a_time_when_it_was_there),
+        KIT_TEST(a_writer_with_a_wrong_clock_misdates_nothing),
+        KIT_TEST(the_time_in_the_log_names_its_revision),
+        KIT_TEST(a_time_that_0_11_has_not_kept_is_refused_and_still_expires),
+        KIT_TEST(the_times_of_forgotten_changes_go_too),
+        KIT_TEST(a_file_that_was_saved_once_outlasts_many_busy_neighbours),
+        KIT_TEST(a_search_that_gives_up_keeps_what_it_has_proven),
         cmocka_unit_test(the_check_finds_damage_in_the_kept_history),
     };
 

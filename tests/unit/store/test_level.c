@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "store/base/le.h"
+#include "store/internal.h"
 #include "tests/unit/store/kit.h"
 
 #define ROOT STORE_ROOT_INO
@@ -75,7 +76,7 @@ static void a_level_of_a_newer_release_stops_the_member(void **state)
     struct store_command cmd = kit_command(k, &op, 1);
 
     assert_int_equal(kit_apply(k, &cmd, 1), QE_FORMAT);
-    assert_non_null(strstr(store_errmsg(k->s), "raises the cluster to level 9, and this release knows level 8 at most"));
+    assert_non_null(strstr(store_errmsg(k->s), "raises the cluster to level 10, and this release knows level 9 at most"));
 }
 
 /* A batch that fails after the entry takes its tables back. */
@@ -206,6 +207,33 @@ static void no_clock_goes_back_before_the_tree(void **state)
     assert_at(k, right + 301 * SECOND, k->res.rev);
 }
 
+static int append_byte(struct kit *k, uint64_t ino, uint32_t flags)
+{
+    const struct store_edit edit = {.kind = STORE_EDIT_APPEND, .bytes = B("x")};
+
+    return kit_op(k, &(struct store_op){.kind = STORE_OP_COMMIT, .ino = ino, .flags = flags, .edits = &edit, .n_edits = 1});
+}
+
+/* No setting is as small as these quotas, which spare the test 256M of content. */
+static void from_level_9_a_reserved_write_may_exceed_the_quota(void **state)
+{
+    struct kit *k = *state;
+    uint64_t ino;
+
+    assert_int_equal(kit_put(k, ROOT, "f", ""), 0);
+    ino = k->res.ino;
+    assert_int_equal(raise_to(k, 8), 0);
+    k->s->st.quota = k->s->st.live_bytes;
+    assert_int_equal(append_byte(k, ino, STORE_RESERVED), QE_NOSPC);
+    assert_int_equal(raise_to(k, 9), 0);
+    k->s->st.quota = k->s->st.live_bytes;
+    assert_int_equal(append_byte(k, ino, 0), QE_NOSPC);
+    k->s->st.quota = k->s->st.live_bytes + 1 - STORE_QUOTA_EXCESS_MAX;
+    assert_int_equal(append_byte(k, ino, STORE_RESERVED), 0);
+    assert_int_equal(append_byte(k, ino, STORE_RESERVED), QE_NOSPC);
+    kit_assert_content(k, STORE_HEAD, ino, "x");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -215,6 +243,7 @@ int main(void)
         KIT_TEST_AT_1(a_raise_can_fail_and_come_again),
         KIT_TEST_AT_1(a_session_may_end_in_the_same_batch),
         KIT_TEST_AT_1(it_makes_what_a_new_cluster_has),
+        KIT_TEST_AT_1(from_level_9_a_reserved_write_may_exceed_the_quota),
         KIT_TEST(one_revision_shows_one_hash),
         KIT_TEST(a_clock_that_was_wrong_is_forgotten),
         KIT_TEST(no_clock_goes_back_before_the_tree),
