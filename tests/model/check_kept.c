@@ -497,7 +497,7 @@ static void take_steps(unsigned n)
 
 /* ---- Forgetting between the slices of a search ---- */
 
-static bool is_searching;
+static unsigned slices_left; /* until the store forgets; 0: it does not */
 
 void __real_reader_close_at(struct store_reader *r);
 void __wrap_reader_close_at(struct store_reader *r);
@@ -505,8 +505,8 @@ void __wrap_reader_close_at(struct store_reader *r);
 void __wrap_reader_close_at(struct store_reader *r)
 {
     __real_reader_close_at(r);
-    if (is_searching && !r->depth)
-        take_steps(20);
+    if (slices_left && !r->depth && !--slices_left)
+        kit_compact_all(&p.a);
 }
 
 /* Who has read the log asks for the floor afterwards. So it has to cover all that was gone before.
@@ -515,11 +515,16 @@ static void search_while_forgetting(void)
 {
     int64_t found;
 
-    compact();
+    kit_compact_all(&p.a);
     find_floor(PICK(dirs));
-    is_searching = true;
+    apply(&(struct store_op){.kind = STORE_OP_COMPACT,
+                             .flags = STORE_COMPACT_KEEPS,
+                             .rev = rev,
+                             .last = is_random ? some(BUDGET) : BUDGET},
+          1);
+    slices_left = 1 + some(3);
     EXPECT(!store_floor(p.a.r, &(struct store_today){0}, kit_str(path), 0, &found, NULL));
-    is_searching = false;
+    slices_left = 0;
     EXPECT(found + (found == 0) >= floor_rev);
 }
 
@@ -568,7 +573,7 @@ int main(int argc, char **argv)
         }
         if (some(80) == 0)
             compact();
-        if (some(80) == 0)
+        if (i > 200 && some(80) == 0)
             search_while_forgetting();
         take_steps(some(6));
         if (some(4) == 0)
