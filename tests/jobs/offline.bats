@@ -68,11 +68,10 @@ scripts_begin() {
 
 scripts_wait() { for pid in "${PIDS[@]}"; do waits "$pid"; done; }
 
-# lookup_waits ACTOR NAME: its stat of a name in member 1's root has sent the LOOKUP. Before that it
-# waits too, for the root's attributes, and does not hold the root's lock yet.
+# lookup_waits ACTOR NAME: for its stat of a name in member 1's root.
 lookup_waits() {
     actor_begin "$1" stat "$M1/$2"
-    wait_until 30 grep -q fuse_lookup "/proc/${ACTOR_PID[$1]}/stack"
+    waits "${ACTOR_PID[$1]}"
 }
 
 scripts_succeed() {
@@ -213,6 +212,7 @@ said_offline() { [ "$(grep -c 'has lost the majority' "$M1.log")" -gt "$1" ]; }
     lose_majority
     actor_start A
     lookup_waits A missing
+    wait_until 30 is_last_word 1 'programs wait for a majority, first "actor"'
     within 60 "$QUORUMFS" stop "$M1"
     on 1 daemon_gone 0
     actor_end A ETIMEDOUT

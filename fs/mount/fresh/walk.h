@@ -19,6 +19,12 @@ struct walk_moving {
     int64_t until_ns;
 };
 
+/* A thread that waits for a majority in a second walk: rewalk.c. 0: that has not happened. */
+struct walk_again {
+    int64_t sent_ns;    /* when it was told to begin that walk */
+    int64_t resumed_ns; /* when its wait there has ended */
+};
+
 void walk_close(struct fs *fs); /* frees all */
 
 /* ---- What happens ---- */
@@ -28,6 +34,7 @@ void walk_miss(fuse_req_t req, fuse_ino_t parent);                              
 /* It is to be told ESTALE in `dir`, and its next walk has to ask for the attributes of that. So for a moment the
  * kernel keeps none of any directory, whoever asks. */
 void walk_send_back(struct fs *fs, fuse_ino_t dir);
+void walk_send_to_root(struct fs *fs); /* its next walk from the root has to ask for the attributes of that */
 void walk_pause(fuse_req_t req); /* a request of another kind comes */
 
 /* ---- What follows from it ---- */
@@ -54,5 +61,7 @@ uint64_t walk_heard(fuse_req_t req); /* of its last fence; or 0 */
 
 /* Valid until the next function of this file is called. NULL: nothing can be remembered. */
 struct walk_moving *walk_moving(fuse_req_t req);
+struct walk_again *walk_again(fuse_req_t req); /* the same holds */
+bool walk_take_sent(fuse_req_t req, int64_t span_ns); /* whether its `sent_ns` is so recent; true once */
 
 #endif
