@@ -1,10 +1,12 @@
 #include "fs/cmd/cli/hints.h"
 
 #include <ctype.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
+#include "fs/cmd/base/nudge.h"
 #include "fs/cmd/cli/hints_search.h"
 #include "fs/common/settings/opts_table.h"
 
@@ -374,7 +376,7 @@ static bool exists(const char *path)
 {
     struct stat st;
 
-    return lstat(path, &st) == 0;
+    return nudge_stat(path, &st, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
 static bool may_be_program(struct client *c, const char *name)
