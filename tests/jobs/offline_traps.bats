@@ -62,12 +62,12 @@ begin() {
     waits $!
 }
 
-# ends_with I STATUS TEXT: the command of that number.
+# ends_with I STATUS TEXT: the command of that number. The status `any` is any failure.
 ends_with() {
     local status=0
     wait_until 60 has_ended "${PIDS[$1]}"
     wait "${PIDS[$1]}" || status=$?
-    [[ $status == "$2" && $(<"$S/out$1") == *"$3"* ]] ||
+    [[ ($status == "$2" || ($2 == any && $status != 0)) && $(<"$S/out$1") == *"$3"* ]] ||
         fail "command $1: expected $2 and '$3', seen $status and '$(<"$S/out$1")'"
 }
 
@@ -131,6 +131,36 @@ can_be_killed() {
     BESIDE=can_be_killed crowd_ends "$N.file" "$N.dir/f" "$N.missing"
 }
 
+@test "our commands fail also where the daemon cannot see them" {
+    ln -s "$N.dir" "$S/link"
+    start_in_container
+    fails_with 'timed out' within 30 "$QUORUMFS" get "$N.file"
+    fails_with 'timed out' within 30 "$QUORUMFS" ls "$S/link"
+    fails_with 'timed out' within 30 "$QUORUMFS" put "$T.dir/f" new --mount "$M3"
+    fails_with 'bad name' within 30 "$QUORUMFS" lock "$N.file" -- true # its hints look at the path
+}
+
+@test "an alarm ends a wait, and the signals of a reload, a child, a window and Go do not" {
+    local signal
+    start_cut_off
+    begin dash -c 'trap : HUP CHLD WINCH URG USR1; test -e "$0"' "$N.file"
+    for signal in HUP CHLD WINCH URG USR1; do kill -"$signal" "${PIDS[0]}"; done
+    begin python3 -I -c 'import signal, sys
+signal.signal(signal.SIGALRM, lambda *_: print("tick", flush=True))
+print(open(sys.argv[1]).read())' "$N.file"
+    begin python3 -I -c 'import os, signal, sys
+signal.signal(signal.SIGALRM, lambda *_: sys.exit(7))
+os.path.exists(sys.argv[1])' "$N.file"
+    begin perl -e '$SIG{ALRM} = sub { exit 7 }; open F, "<", $ARGV[0]' "$N.dir/f"
+    kill -ALRM "${PIDS[@]:1}"
+    ends_with 2 7 ''
+    ends_with 3 7 ''
+    wait_until 30 grep -q tick "$S/out1"
+    plug 3
+    ends_with 0 0 ''
+    ends_with 1 0 old
+}
+
 # Calls wait while their names are made, removed, moved, or get another type. $1 begins the outage.
 calls_see_what_has_changed() {
     local name open='import os, sys; print(os.fstat(os.open(sys.argv[1], eval(sys.argv[2]))).st_size)'
@@ -192,4 +222,43 @@ restart_twice() {
 @test "they do after restarts of the daemon, which make no trap either" {
     needs_linux 6.9 "resending of requests"
     calls_see_what_has_changed start_cut_off restart_twice
+}
+
+# count_under LOCK: a job takes the lock on member 3. When $S/go exists, it adds 1 to a file.
+count_under() {
+    local out=$S/out${#PIDS[@]}
+    setsid -w flock "$1" sh -c 'echo held; until [ -e "$0" ]; do sleep 0.1; done
+        n=$(cat "$1"); echo $((n + 1)) >"$1"' "$S/go" "$N.count" &>"$out" 3>&- &
+    PIDS+=($!)
+    wait_until 60 grep -qx held "$out"
+}
+
+has_cat_waiting() { grep -q request_wait "/proc/$(pgrep -fx "cat $N.count")/stack"; }
+
+@test "a job whose lock outlasts the outage waits in its read, and goes on" {
+    wait_until 60 write_on 3 "$T.count" 5
+    count_under "$N.lock"
+    cut_off
+    touch "$S/go"
+    wait_until 30 has_cat_waiting
+    plug 3
+    ends_with 0 0 ''
+    everywhere "$T.count" 6
+}
+
+@test "a job that loses its lock fails in its read, and other programs wait on" {
+    set_session_ttl 6s
+    member_end 3 # its session has been kept alive for an hour
+    members_start 3
+    wait_until 60 write_on 3 "$T.count" 5
+    count_under "$N.lock"
+    count_under "$M3/.quorum/locks/$T"
+    cut_off
+    touch "$S/go"
+    begin cat "$N.file"
+    ends_with 0 any "$TIMED_OUT"
+    ends_with 1 any "$TIMED_OUT"
+    plug 3
+    ends_with 2 0 old
+    everywhere "$T.count" 5
 }

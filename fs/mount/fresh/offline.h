@@ -35,7 +35,7 @@ struct offline_read {
 
     /* Private to offline.c; 0 at first. */
     enum offline_caller caller;
-    bool waits_here;
+    bool waits_here, has_no_lock;
     uint64_t probe;        /* the number of the first probe that was sent after it came */
     uint64_t signal_round; /* the first one in which its caller's signals are looked at again */
     struct offline_read *prev, *next;
