@@ -175,24 +175,29 @@ sys.exit(sys.argv[2] not in os.listdir(root))' "$M1" "$T" >"$S/out" 3>&- &
 
 said_offline() { [ "$(grep -c 'has lost the majority' "$M1.log")" -gt "$1" ]; }
 
-# The harness would look at .quorum as soon as there is a mount.
+# The harness would look at .quorum as soon as there is a mount. On an ordinary user's mount, an open
+# with O_NOFOLLOW holds the lock of the root while it waits.
 @test "wait: after a start without a majority, status answers beside calls that wait in the root" {
-    local before creator
+    local before reader creator
+    needs_failpoints
     member_end 1
     member_pause 2
     before=$(grep -c 'has lost the majority' "$M1.log") || true
-    QUORUMFS_OFFLINE_READS=wait QUORUMFS_TIMEOUT=1s QUORUMFS_CLOSE_TIMEOUT=10m on 1 daemon_launch
+    QUORUMFS_FAILPOINTS=fs.mount.as_user=error QUORUMFS_TIMEOUT=1s QUORUMFS_CLOSE_TIMEOUT=10m on 1 daemon_launch
     wait_until 60 said_offline "$before"
-    actor_start A
-    lookup_waits A missing
+    dd if="$M1/missing" iflag=nofollow 2>"$S/out" 3>&- &
+    reader=$!
+    wait_until 30 grep -q fuse_lookup "/proc/$reader/stack"
     flock -n "$M1/lock" true 3>&- &
     creator=$!
     wait_until 30 grep -q '^State:.D' "/proc/$creator/status" # for the lock of the root
     "$QUORUMFS" status "$M1" &>"$S/status" 3>&- &
     wait_until 30 grep -q 'writes are refused' "$S/status"
     regain_majority
-    actor_end A ENOENT
     wait "$creator" || true # it may have timed out
+    wait "$reader" || true
+    grep 'No such file' "$S/out"
+    member_end 1 # the next test starts it with the usual options
 }
 
 @test "wait: reads outlast a clean restart" {

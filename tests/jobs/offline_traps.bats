@@ -2,6 +2,7 @@
 # A wait for a majority is no trap. Member 3 is cut off, and the others go on changing the tree.
 # bats file_tags=slow
 # shellcheck disable=SC2016 # inner shells expand them
+# shellcheck disable=SC2030,SC2031 # each test has its own PIDS
 load ../lib/harness
 load ../lib/cluster
 load ../lib/netns
@@ -31,6 +32,7 @@ setup() {
 
 # The next test starts member 3 anew, with its usual settings.
 teardown() {
+    exec 8<&-
     plug 3
     kill -9 "${PIDS[@]}" 2>/dev/null || true
     for pid in "${PIDS[@]}"; do wait_until 60 has_ended "$pid"; done
@@ -54,6 +56,15 @@ start_cut_off() {
 }
 
 start_in_container() { start_cut_off 'unshare --pid --fork --kill-child'; }
+
+# The kernel checks no rights on such a mount.
+start_as_user() {
+    needs_failpoints
+    needs_calls
+    export QUORUMFS_FAILPOINTS=fs.mount.as_user=error
+    start_cut_off
+    [[ $(findmnt -no OPTIONS "$M3") != *default_permissions* ]]
+}
 
 # begin COMMAND...: it has to wait, where a signal can reach it.
 begin() {
@@ -85,8 +96,7 @@ crowd_ends() {
     done
 }
 
-@test "after a start, each caller of a name ends by its own signal, and all else goes on" {
-    start_cut_off
+outage_is_no_trap() {
     begin cat "$N.file"
     crowd_ends "$N.file" "$N.dir/f" "$N.missing"
     times_out unlink "$N.file"
@@ -98,13 +108,24 @@ crowd_ends() {
     ends_with 0 0 old
 }
 
+@test "after a start, each caller of a name ends by its own signal, and all else goes on" {
+    start_cut_off
+    outage_is_no_trap
+}
+
+@test "so does each caller on an ordinary user's mount" {
+    start_as_user
+    outage_is_no_trap
+}
+
 @test "so does each caller in a directory whose rights Linux has just checked" {
     needs_failpoints
     member_end 3
     QUORUMFS_FAILPOINTS=fs.directory.long=error members_start 3
     wait_until 60 stat "$N.dir"
+    exec 8<"$N.dir"
     cut_off
-    crowd_ends "$N.dir/missing"
+    crowd_ends /dev/fd/8/missing
 }
 
 @test "so does each caller of a watched directory whose name Linux has dropped" {
@@ -222,6 +243,12 @@ restart_twice() {
 @test "they do after restarts of the daemon, which make no trap either" {
     needs_linux 6.9 "resending of requests"
     calls_see_what_has_changed start_cut_off restart_twice
+}
+
+@test "they do on an ordinary user's mount" {
+    local meanwhile=true
+    ! linux_is_at_least 6.9 || meanwhile=restart_twice
+    calls_see_what_has_changed start_as_user "$meanwhile"
 }
 
 # count_under LOCK: a job takes the lock on member 3. When $S/go exists, it adds 1 to a file.

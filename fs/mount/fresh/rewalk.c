@@ -1,10 +1,10 @@
 #include "fs/mount/fresh/rewalk.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 
 #include "fs/mount/file/inode.h"
+#include "fs/mount/fresh/provisional.h"
 #include "fs/mount/fresh/walk.h"
 #include "fs/mount/host/kernel.h"
 #include "fs/mount/host/notebook.h"
@@ -13,7 +13,7 @@
 #include "store/base/clock.h"
 #include "store/base/units.h"
 
-#define ARRIVAL_NS (2 * SECOND) /* a thread that was sent back has come by then, or never will */
+#define ARRIVAL_NS (5 * SECOND) /* a thread that was sent back has come by then, or never will */
 #define WALK_NS SECOND          /* it has found its file so soon after its wait */
 #define CROWD_NS (100 * MS)     /* see unseen_arrives */
 
@@ -43,19 +43,26 @@ static bool is_unseen(fuse_req_t req)
     return fuse_req_ctx(req)->pid <= 0;
 }
 
-/* NULL: memory is short, or the mount is being closed. */
-static struct walk_again *state_of(fuse_req_t req)
+/* NULL: there is none, memory is short, or the mount is being closed. */
+static struct walk_again *state_of(fuse_req_t req, bool makes)
 {
     struct rewalks *all = fs_of(req)->rewalks;
 
     if (!all)
         return nullptr;
-    return is_unseen(req) ? &all->unseen : walk_again(req);
+    return is_unseen(req) ? &all->unseen : walk_again(req, makes);
 }
 
 static bool is_within(int64_t then_ns, int64_t now_ns, int64_t span_ns)
 {
     return then_ns && now_ns - then_ns < span_ns;
+}
+
+static bool was_under_way(fuse_req_t req, int64_t at_ns)
+{
+    const struct walk_again *state = state_of(req, false);
+
+    return state && is_within(state->resumed_ns, at_ns, WALK_NS);
 }
 
 /* The kernel holds no lock while it checks a name that it has. An error would make it drop that
@@ -76,19 +83,19 @@ static bool holds_lock(fuse_req_t req, fuse_ino_t parent, const char *name)
 /* The kernel repeats a walk only once. The program would be told a second ESTALE. */
 bool rewalk_is_due(fuse_req_t req, fuse_ino_t parent, const char *name, int64_t since_ns)
 {
-    const struct walk_again *state = state_of(req);
-
-    return fs_of(req)->opt->default_permissions && state &&
-           !is_within(state->resumed_ns, since_ns, WALK_NS) && holds_lock(req, parent, name);
+    return !was_under_way(req, since_ns) && holds_lock(req, parent, name);
 }
 
-void rewalk_begin(fuse_req_t req, fuse_ino_t parent)
+static void send_back(fuse_req_t req, fuse_ino_t parent)
 {
     struct fs *fs = fs_of(req);
-    struct walk_again *state = state_of(req);
+    struct walk_again *state = state_of(req, true);
     const int64_t now_ns = clock_boottime_ns();
 
-    assert(state); /* rewalk_is_due has made it */
+    if (!state) {
+        fuse_reply_err(req, ENOMEM);
+        return;
+    }
     if (is_unseen(req))
         fs->rewalks->n_unseen =
             is_within(state->sent_ns, now_ns, ARRIVAL_NS) ? fs->rewalks->n_unseen + 1 : 1;
@@ -96,6 +103,14 @@ void rewalk_begin(fuse_req_t req, fuse_ino_t parent)
     walk_send_to_root(fs);
     walk_send_back(fs, parent);
     fuse_reply_err(req, ESTALE);
+}
+
+void rewalk_begin(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+    if (fs_of(req)->opt->default_permissions)
+        send_back(req, parent);
+    else
+        provisional_answer(req, parent, name);
 }
 
 /* The last daemon has left it unanswered, and this one has not heard why. */
@@ -117,28 +132,37 @@ static bool unseen_arrives(struct rewalks *all)
     return is_within(all->unseen.sent_ns, clock_boottime_ns(), span_ns);
 }
 
-bool rewalk_arrives(fuse_req_t req)
+/* Its first walk does not matter any more, and thousands may wait. */
+static bool seen_arrives(fuse_req_t req)
 {
-    struct fs *fs = fs_of(req);
+    const struct walk_again *state = state_of(req, false);
 
-    if (!fs->rewalks || fs->opt->offline_reads != OPTS_OFFLINE_WAIT || fs->opt->reads_local)
+    if (!state || !is_within(state->sent_ns, clock_boottime_ns(), ARRIVAL_NS))
         return false;
-    if (is_inherited(fs))
-        return true;
-    return is_unseen(req) ? unseen_arrives(fs->rewalks) : walk_take_sent(req, ARRIVAL_NS);
+    walk_forget(req);
+    return true;
 }
 
-bool rewalk_is_under_way(fuse_req_t req)
+bool rewalk_arrives(fuse_req_t req)
 {
-    const struct walk_again *state = state_of(req);
+    const struct fs *fs = fs_of(req);
+    const struct fs_options *opt = fs->opt;
 
-    return state && is_within(state->resumed_ns, clock_boottime_ns(), WALK_NS);
+    if (!fs->rewalks || opt->offline_reads != OPTS_OFFLINE_WAIT || opt->reads_local ||
+        !opt->default_permissions)
+        return false;
+    return is_inherited(fs) || (is_unseen(req) ? unseen_arrives(fs->rewalks) : seen_arrives(req));
 }
 
 void rewalk_goes_on(fuse_req_t req)
 {
-    struct walk_again *state = state_of(req);
+    struct walk_again *state = state_of(req, true);
 
     if (state)
         state->resumed_ns = clock_boottime_ns();
+}
+
+bool rewalk_is_under_way(fuse_req_t req)
+{
+    return was_under_way(req, clock_boottime_ns());
 }

@@ -12,10 +12,10 @@ void rewalk_close(struct fs *fs);
 
 /* Whether the caller of a LOOKUP that came at `since_ns` has to wait elsewhere, and can. */
 bool rewalk_is_due(fuse_req_t req, fuse_ino_t parent, const char *name, int64_t since_ns);
-void rewalk_begin(fuse_req_t req, fuse_ino_t parent); /* answers that LOOKUP */
+void rewalk_begin(fuse_req_t req, fuse_ino_t parent, const char *name); /* answers that LOOKUP */
 /* Has to be called once for each GETATTR of a directory. True: it waits in place of a LOOKUP. */
 bool rewalk_arrives(fuse_req_t req);
-/* Such a GETATTR is about to be answered, so the walk goes on. */
+/* Such a GETATTR, or a request about a provisional link, is about to be answered. */
 void rewalk_goes_on(fuse_req_t req);
 bool rewalk_is_under_way(fuse_req_t req); /* so the kernel would not walk once more */
 

@@ -61,7 +61,7 @@ uint64_t walk_heard(fuse_req_t req); /* of its last fence; or 0 */
 
 /* Valid until the next function of this file is called. NULL: nothing can be remembered. */
 struct walk_moving *walk_moving(fuse_req_t req);
-struct walk_again *walk_again(fuse_req_t req); /* the same holds */
-bool walk_take_sent(fuse_req_t req, int64_t span_ns); /* whether its `sent_ns` is so recent; true once */
+struct walk_again *walk_again(fuse_req_t req, bool makes); /* the same holds; without `makes`, NULL if nothing is remembered yet */
+void walk_forget(fuse_req_t req);
 
 #endif
