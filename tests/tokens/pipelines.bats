@@ -161,3 +161,55 @@ preview() {
 }
 
 @test "-n -p shows the contents, as a patch that git applies" { by_each_way preview; }
+
+# left_out OPTION...: prints the files of src that a publish to an empty directory leaves out.
+left_out() {
+    rm -rf "$M1/app"
+    q publish src app "$@" >/dev/null
+    comm -23 <(cd src && find . -type f | sort) <(cd "$M1/app" && find . -type f | sort) | xargs
+}
+
+stars() {
+    local pattern
+    mkdir -p src/{d/e,secrets} && touch src/{,d/,d/e/}tls.key src/secrets/db 'src/#a#'
+    for pattern in '**/*.key' $'*.key\r' '*.key ' $'\xef\xbb\xbf*.key'; do
+        same "$pattern" "$(left_out --exclude "$pattern")" './d/e/tls.key ./d/tls.key ./tls.key'
+    done
+    same 'a directory at the top' "$(left_out --exclude '**/secrets/**')" ./secrets/db
+    same 'no comment' "$(left_out --exclude '#*#')" './#a#'
+    same 'taken back' "$(left_out --exclude '*.key' --exclude '!d/**')" ./tls.key
+    rm src/tls.key src/d/e/tls.key
+    q publish src app --exclude '**/*.key'
+    test -e "$M1/app/d/e/tls.key"
+}
+
+@test "two stars span any number of directories, and the end of a line does not count" { by_each_way stars; }
+
+bad_patterns() {
+    local pattern
+    echo 2 >src/a
+    for pattern in '' ' ' / ./a d//b d/../a '[a' "a\\" '[[:word:]]' '!a' 'd**/b' $'a\nb'; do
+        ends_with 2 'bad --exclude' q publish src app --exclude "$pattern"
+    done
+    ends_with 2 'did you mean "/a"' q publish src app --exclude ./a
+    same revision "$(<"$M1/.quorum/revision")" "$base"
+}
+
+@test "a pattern that cannot match is refused" { by_each_way bad_patterns; }
+
+@test "the advice for --exclude-from leaves out what the list names" {
+    local advice
+    mkdir src && touch src/{a,b,'c d'} && printf '# keys\r\na\r\n\r\nc d\r\n' >LIST
+    advice=$(quorumfs publish src "$M1/$T/app" --exclude-from LIST 2>&1 | grep -o 'sed .* xargs -d [^ ]*')
+    eval "$advice \"\$QUORUMFS\" publish src \"\$M1/\$T/app\""
+    same published "$(ls "$M1/$T/app")" b
+}
+
+like_git() {
+    local option=(--mount "$M1")
+    [ "$way" = mount ] || option=(--token-file token)
+    MOUNTPOINT=$M1 within 500 python3 -I -S -X utf8 "$BATS_TEST_DIRNAME/patterns.py" "$way${QFS_SEED:-1}" \
+        "$(rounds_of 40 1000)" app "$QUORUMFS" publish "${option[@]}"
+}
+
+@test "random patterns copy and remove what git check-ignore does not name" { by_each_way like_git; }

@@ -49,8 +49,6 @@ struct comparison {
  * not looked at: if the old side has it, it is listed as removed and spared. 0 or an exit status.
  */
 int compare(struct comparison *k, const char *path, bool deep);
-/* Whether a pattern of --exclude matches a path of the tree that lies within k->new. */
-bool compare_matches(const struct comparison *k, const char *typed, const char *path, bool is_dir);
 /* Appends the directories above the path that k->old lacks. 0 or an exit status. */
 int compare_add_parents(struct comparison *k, const char *path);
 /* Says that a path of a side cannot be read. Returns an exit status, or 0 after a warning. */

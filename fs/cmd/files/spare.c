@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "fs/cmd/base/path.h"
+#include "fs/cmd/endpoint/pattern.h"
 
 static int has_lease(struct comparison *k, struct side *s, const char *path, bool *leased,
                      bool *is_closed)
@@ -153,10 +154,53 @@ static const char *first_match(const struct comparison *k, const char *pattern)
         const struct change *x = &k->changes.list[i];
 
         if (path_is_within(x->path, k->new->top) && strcmp(x->path, k->new->top) != 0 &&
-            compare_matches(k, pattern, x->path, x->type == S_IFDIR))
+            pattern_matches(pattern, side_below(k->new, x->path), x->type == S_IFDIR))
             return x->path;
     }
     return NULL;
+}
+
+/* The rest of a pattern that begins with the source's path, from the first slash behind `after` at
+ * which that may end. NULL: there is none. */
+static const char *behind_source(struct client *c, const char *pattern, const char *after,
+                                 const char *source)
+{
+    for (const char *rest = strchr(after + 1, '/'); rest && rest[1]; rest = strchr(rest + 1, '/'))
+        if (names_source(c, client_format(c, "%.*s", (int)(rest - pattern), pattern), source) &&
+            !pattern_fault(rest))
+            return rest;
+    return NULL;
+}
+
+static int refuse_pattern(struct client *c, const char *pattern, const char *source,
+                          const char *fault)
+{
+    const char *meant = *pattern ? behind_source(c, pattern, pattern, source) : NULL;
+
+    if (!meant && !strncmp(pattern, "./", 2) && !pattern_fault(pattern + 1))
+        meant = pattern + 1;
+    return client_usage(c, "bad --exclude \"%.*s\": %s%s", (int)strcspn(pattern, "\r\n"), pattern,
+                        fault, meant ? client_format(c, "; did you mean \"%s\"?", meant) : "");
+}
+
+int spare_check_spelling(struct client *c, const char *source)
+{
+    bool is_first = true;
+
+    for (size_t i = 0; i < c->n_repeated; i++) {
+        const char *pattern = c->repeated[i].value, *fault;
+
+        if (c->repeated[i].option != CLIENT_EXCLUDE)
+            continue;
+        fault = pattern_fault(pattern);
+        if (!fault && is_first && pattern_is_negated(pattern))
+            fault = "\"!\" takes back an earlier pattern, and there is none: to match that "
+                    "character, write \"\\!\"";
+        if (fault)
+            return refuse_pattern(c, pattern, source, fault);
+        is_first = false;
+    }
+    return 0;
 }
 
 int spare_check_patterns(const struct comparison *k)
@@ -169,10 +213,8 @@ int spare_check_patterns(const struct comparison *k)
 
         if (c->repeated[i].option != CLIENT_EXCLUDE || c->repeated[i].is_settled)
             continue;
-        for (const char *rest = strchr(pattern, '/'); rest && rest[1];
-             rest = strchr(rest + 1, '/')) {
-            const char *dir = client_format(c, "%.*s", (int)(rest - pattern), pattern);
-            const char *meant = names_source(c, dir, source) ? first_match(k, rest) : NULL;
+        for (const char *rest = pattern; (rest = behind_source(c, pattern, rest, source));) {
+            const char *meant = first_match(k, rest);
 
             if (meant)
                 return client_usage(c,

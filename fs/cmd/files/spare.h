@@ -14,6 +14,8 @@
  * number of files that were left for their lease. 0 or an exit status. */
 int spare_changes(struct comparison *k, const char *top, struct side *now,
                   const struct changes *undone, size_t *leased);
+/* Before the comparison, it refuses an --exclude with a fault (pattern.h). 0 or an exit status. */
+int spare_check_spelling(struct client *c, const char *source);
 /* After the comparison, it refuses an --exclude that has missed its names because it begins with
  * the path of the source, as one for tar or rsync does. 0 or an exit status. */
 int spare_check_patterns(const struct comparison *k);
