@@ -48,7 +48,7 @@ def grow(files: int, revisions: int) -> dict[str, float]:
         load = [TREELOAD, "kept", "-n", "32", "-d", "1", "m/busy"]
         subprocess.run(load, check=True, stdout=subprocess.DEVNULL)
     large_log = cost("log -n 1 ./m/large")
-    Path("m/large/0").write_text(f"bad {files}")
+    run(f"put ./m/large/0 bad{files}")  # a write of this process would leave rollback in doubt
     after_load = cost("rollback -n ./m/large")
     time.sleep(61)  # rollback searches the last minute for earlier steps of a save
     good = status("revision")

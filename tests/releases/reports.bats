@@ -32,7 +32,7 @@ make_tree() {
     chmod 711 "$M1/unlisted"
     ln -s conf "$M1/open/link"
     write_on 1 open/conf/site 0
-    chown -R 1234 "$M1/open"
+    within 60 "$QUORUMFS" publish "$M1/open" "$M1/open" --owner 1234:0 # a chown could be a step of the last change
 }
 
 # Nothing may change behind LAST: a follower that has not seen a change is lost after a minute.

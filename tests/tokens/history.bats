@@ -195,10 +195,10 @@ is_cut() {
 
 @test "rollback does not take the floor for the beginning of a process's changes" {
     echo 1 >"$D/conf/site" && first=$(<"$Q/revision")
-    echo 2 >"$D/conf/site" && echo 3 >"$D/conf/site"
+    echo 2 >"$D/conf/other" && echo 3 >"$D/conf/site"
     quorumfs compact "$M1" "$first"
     run by mount rollback "$T/conf"
-    [[ $status = 0 && $output == *'may have been compacted'* && $output != *'undo all'* ]]
+    [[ $status = 1 && $output == *'before which the history is compacted'* ]]
 }
 
 @test "a save is undone after a compaction before it, and not after one inside it" {

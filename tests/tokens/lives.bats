@@ -75,7 +75,7 @@ remember_lost() {
 # bats test_tags=slow
 @test "root and a user judge a follower that is lost at two members by its newer copy" {
     local i roller copies=()
-    chown -R 1234 "$M1/$T/nginx"
+    quorumfs publish "$M1/$T/nginx" "$M1/$T/nginx" --owner 1234:0
     for i in 0 1 2; do
         write_on 1 "$T/nginx/conf" "content $i"
         copies+=("$(on 1 rev)")

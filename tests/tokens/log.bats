@@ -296,7 +296,7 @@ has_switched() { (($(switches_of "$1") >= $2)); }
 }
 
 @test "rollback says once that it cannot see the lease of a file" {
-    chown 1234 "$D"
+    quorumfs publish good "$D" --owner 1234:0
     install -m 600 good/a "$D/closed"
     as_user rollback "$D" 2>&1 | tee warnings
     same warnings "$(grep -c 'without a lease' warnings)" 1

@@ -70,7 +70,8 @@ for i in range(5500): os.utime(sys.argv[1], (i, i))' "$T"
 }
 
 @test "a rollback of the last change looks only at the files that have changed" {
-    mkdir -p "$T/d/sub" && echo good | tee "$T"/d/{untouched,sub/changed}
+    mkdir -p good/sub && echo good | tee good/{untouched,sub/changed}
+    quorumfs publish good "$T/d"
     echo bad >"$T/d/sub/changed"
     ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 within 60 strace -o calls -e %file "$QUORUMFS" rollback "$T/d" 3>&-
     same 'content, and looks at the other file' "$(<"$T/d/sub/changed") $(grep -c untouched calls)" 'good 0'

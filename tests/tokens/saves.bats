@@ -30,11 +30,12 @@ threading.Thread(target=exec, args=(sys.argv[1], {"os": os, "p": sys.argv[2]})).
 # save_after STEPS: they open the path `p` as `f`, which is then written. Prints that path.
 save_after() { python3 -I -S -c "import os; p = '$D/site'; $1; f.write('bad'); f.close(); os.chmod(p, 0o640); print(p)"; }
 
-# goes_back_to_empty FILE REV ARGUMENT...: by that rollback, whose warning names REV.
-goes_back_to_empty() {
-    quorumfs rollback "${@:3}" 2>warning
-    grep "goes back to being empty.* name revision $2\$" warning
-    same size "$(stat -c %s "$1")" 0
+# is_in_doubt REV ARGUMENT...: that rollback changes nothing, and REV is among its choices.
+is_in_doubt() {
+    local before
+    before=$(<"$M1/.quorum/revision")
+    ends_with 1 " $1 (before" quorumfs rollback "${@:2}"
+    same revision "$(<"$M1/.quorum/revision")" "$before"
 }
 
 # is_undone COMMAND...: by a rollback of the directory on the mount and with a token, and by one of the file.
@@ -70,33 +71,119 @@ is_undone() {
     done
 }
 
-@test "the rename of an older file is undone without its last edit" {
-    echo edited >"$D/old"
+# undoes_only_rename STEPS: after them and a refusal, the last choice undoes the rename at their end.
+undoes_only_rename() {
+    local before
+    env -C "$D" sh -c "$1"
+    before=$(($(<"$M1/.quorum/revision") - 1))
+    is_in_doubt "$before" "$D"
+    quorumfs rollback "$D" "$before"
+}
+
+@test "the rename of a file that was just edited is not guessed at" {
+    undoes_only_rename 'echo edited >old && mv old site'
+    same contents "$(<"$D/old") $(<"$D/site")" 'edited good'
+}
+
+@test "the rename of a file that another user has just edited is undone without that edit" {
+    chown 1234 "$D/old" && quorumfs put "$D/old" later
+    setpriv --reuid 1234 --regid 1234 --clear-groups sh -c 'echo edited >"$0"' "$D/old"
     mv "$D"/{old,site}
     quorumfs rollback "$D" 2>&1 | grep 'old" comes back'
     same contents "$(<"$D/old") $(<"$D/site")" 'edited good'
 }
 
-@test "putting a fresh backup back is a change of its own" {
-    env -C "$D" sh -c 'cp site backup && echo edited >site && mv backup site'
-    quorumfs rollback "$D"
+@test "putting a fresh backup back can be undone by itself" {
+    undoes_only_rename 'cp site backup && echo edited >site && mv backup site'
     same contents "$(<"$D/backup") $(<"$D/site")" 'good edited'
 }
 
-@test "a change between a write and its rename stays, and only the rename is undone" {
-    env -C "$D" sh -c 'echo bad >t && echo edited >other && mv t site'
-    quorumfs rollback "$D" 2>&1 | grep '/t" comes back'
+@test "a change between a write and its rename stays if only the rename is undone" {
+    undoes_only_rename 'echo bad >t && echo edited >other && mv t site'
     same contents "$(<"$D/other") $(<"$D/site")" 'edited good'
 }
 
-@test "rollback warns if it undoes only the last change of a process" {
+@test "a run of rm, chmod, find, patch or tee is undone whole" {
+    local command path
+    mkdir good/d && echo good >good/d/deep
+    quorumfs publish good "$D"
+    diff -ru good bad >changes || true
+    for command in 'rm -r ../conf' 'rm site other old' 'find . -type f -delete' 'chmod -R go= .' \
+        'chown -R 1234 .' 'patch -p1 <"$0"' 'echo bad | tee site other old'; do
+        for path in "$D" "$T/conf"; do
+            env -C "$D" sh -c "$command" "$S/changes"
+            QUORUMFS_TOKEN_FILE=token quorumfs rollback "$path"
+            same "after $command" "$(quorumfs publish good "$D" -n --json | json 'j["changes"]')" '[]'
+        done
+    done
+}
+
+@test "a script, or another program that has changed several files, is not undone in part" {
+    local command before
+    for command in 'perl -pi -e s/good/bad/ site other' 'echo bad >site; echo bad >other' \
+        'find . -type f -exec rm {} ";"' 'sed -i s/good/bad/ site; chmod 600 other' 'rm site; cp old site' \
+        'rm ./*; rmdir ../conf' \
+        'python3 -I -S -c "import shutil; shutil.copytree(\"$0\", \".\", dirs_exist_ok=True)"'; do
+        before=$(<"$M1/.quorum/revision")
+        env -C "$D" sh -c "$command" "$S/bad"
+        is_in_doubt "$before" "$D"
+        is_in_doubt "$before" "$T/conf" --token-file token
+        quorumfs rollback "$D" "$before"
+    done
+}
+
+@test "an append that was committed in parts is not undone in part" {
     local before
     before=$(<"$M1/.quorum/revision")
-    echo bad | tee "$D"/{site,other,old}
-    quorumfs rollback "$D" 2>&1 | grep "only the last of several changes.*(tee).* revision $before\$"
+    in_thread 'f = open(p, "ab", 0); f.write(b"1"); os.fsync(f.fileno()); f.write(b"2"); f.close()'
+    is_in_doubt "$before" "$D/site"
+    echo new >"$D/site" && echo more >>"$D/site"
+    quorumfs rollback "$D/site"
+    holds "$D/site" 'new\n'
+}
+
+@test "the first choice lies before a program that has changed more than a thousand files" {
+    local before
+    mkdir many && touch many/{1..1100}
+    quorumfs publish many "$D/many"
+    before=$(<"$M1/.quorum/revision")
+    perl -e 'unlink glob "$ARGV[0]/*"' "$D/many"
+    is_in_doubt "$before" "$D"
+}
+
+state_of() { (cd "$1" && find . -printf '%p %y %m %U %l\n' -type f -exec cksum {} + | sort); }
+
+@test "after a random command, rollback leaves the tree as it was before, or fails and changes nothing" {
+    local round command before after undone=0 refused=0 names=(site other d/deep) paths=("$D" "$T/conf") commands=(
+        'rm -r d' 'rm -r ../conf' 'rm $f old' 'chmod -R g+w .' 'chown -R 1234 d' 'find . -name "*e*" -delete'
+        'find . -type f -exec chmod 600 {} \;' 'echo $f old | xargs -n1 rm' 'perl -pi -e s/o/x/ $f old'
+        'for x in $f old; do sed -i s/o/x/ $x; done' 'gzip $f old' 'gzip -r .' 'cp -r d e' 'cp -a $0/bad/. .' 'mv $f old d/e'
+        'mkdir -p x/y && cp $f x/y' 'install -D $f x/y/z' 'tar -cC $0 bad | tar -x' 'rsync -a --delete $0/bad/ .'
+        'truncate -s 0 $f old' 'touch x y' 'ln -sf old $f' 'sort -r -o $f $0/bad/site' 'split -b 2 $f' 'echo x >>$f'
+        'find d -depth -exec rm -d {} \;' 'mv $f $f.bak && echo x >$f' ': >$f; echo x >$f' 'shred -u -n 1 $f' 'python3 -I -S -c "import shutil; shutil.rmtree(\"d\")"'
+    )
+    mkdir -p good/d/e && echo good | tee good/d/deep >good/d/e/deeper
+    RANDOM=${QFS_SEED:-1}
+    for round in $(seq "$(rounds_of 30 500)"); do
+        command="f=${names[RANDOM % 3]}; ${commands[RANDOM % ${#commands[@]}]}"
+        echo "round $round: $command"
+        quorumfs publish good "$D" >/dev/null
+        before=$(state_of "$M1/$T")
+        env -C "$D" sh -c "$command" "$S"
+        after=$(state_of "$M1/$T")
+        if QUORUMFS_TOKEN_FILE=token quorumfs rollback "${paths[RANDOM % 2]}" >/dev/null; then
+            same 'after the rollback' "$(state_of "$M1/$T")" "$before"
+            undone=$((undone + 1))
+        else
+            same 'after the refusal' "$(state_of "$M1/$T")" "$after"
+            refused=$((refused + 1))
+        fi
+    done
+    ((undone > 0 && refused > 0))
 }
 
 @test "a save of vim is undone if its backup has another name: by a link, or since the name is taken" {
+    local before
     mkdir good/enabled
     ln -s ../site good/enabled/link
     echo older >good/site~
@@ -107,7 +194,9 @@ is_undone() {
     quorumfs rollback "$D"
     diff -r good "$D"
     in_thread 'f = open(p + "2", "w"); f.write("wanted"); f.close(); os.unlink(p + "~")'
-    quorumfs rollback "$D"
+    before=$(($(<"$M1/.quorum/revision") - 1))
+    is_in_doubt "$before" "$D"
+    quorumfs rollback "$D" "$before"
     same 'after a write and the removal of an old backup' "$(<"$D/site2") $(<"$D/site~")" 'wanted older'
 }
 
@@ -121,7 +210,7 @@ is_undone() {
     ends_with 1 "go back to: $before (before" quorumfs rollback "$D"
     before=$(<"$M1/.quorum/revision")
     in_thread 'os.truncate(p, 0); f = open(p, "a"); f.write("worse"); f.close()'
-    goes_back_to_empty "$D/site" "$before" "$D"
+    is_in_doubt "$before" "$D"
 }
 
 @test "no empty file is left of a run of mv, cp, tar or git" {
@@ -211,20 +300,17 @@ os.rename(f.name, sys.argv[1])' "$D/site" "$@" 3>&-
     same contents "$(<"$D/site") $(<"$D/other")" 'bad wanted'
 }
 
-@test "a file that its writer has emptied before goes back to that, with a warning" {
+@test "a file that its writer has emptied before does not go back to that unasked" {
     local before steps path
     before=$(<"$M1/.quorum/revision")
     bash -c ': >"$0"; echo x >"$0"' "$D/site"
-    goes_back_to_empty "$D/site" "$before" "$D" --now
-    ends_with 1 'was itself a rollback' quorumfs rollback "$D" --now
+    is_in_doubt "$before" "$D" --now
     quorumfs rollback "$D" "$before"
     for steps in 'os.truncate(p, 0); f = open(p, "a")' \
         'p += "2"; open(p, "x").close(); os.chmod(p, 0o600); f = open(p, "w")'; do
         before=$(<"$M1/.quorum/revision")
         path=$(save_after "$steps")
-        goes_back_to_empty "$path" "$before" "${path#"$M1/"}" --token-file token
-        quorumfs rollback "$D" "$before"
-        save_after "$steps"
+        is_in_doubt "$before" "${path#"$M1/"}" --token-file token
         quorumfs rollback "$D" "$before"
         diff -r good "$D"
         ends_with 1 'was itself a rollback' quorumfs rollback "$D" --now
@@ -243,8 +329,7 @@ os.rename(f.name, sys.argv[1])' "$D/site" "$@" 3>&-
         diff -r good "$D"
         ends_with 1 'was itself a rollback' quorumfs rollback "$D" --now
     done
-    truncate -s 0 "$D/site"
-    echo bad >"$D/site"
-    quorumfs rollback "$D"
-    same 'a file that another process has emptied' "$(stat -c %s "$D/site")" 0
+    before=$(<"$M1/.quorum/revision")
+    sh -c 'truncate -s 0 "$0"; echo bad >"$0"' "$D/site"
+    is_in_doubt "$before" "$D"
 }

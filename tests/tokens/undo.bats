@@ -29,6 +29,7 @@ follow_late() { # follow_late PATH OPTION...
 edit() { env -C "$D" BAD="$S/bad" sh -c "$1"; }
 files_of() { (cd "$1" && find . -mindepth 1 -printf '%p %m %l\n' -type f -exec cksum {} \; | sort); }
 as_user() { setpriv --reuid 1234 --regid 1234 --clear-groups "$QFS_ROOT/program" "$@"; }
+give_to_user() { quorumfs publish good "$D" --owner 1234:0; } # a chown could be a step of the next edit
 compact_all() { quorumfs compact "$(<"$M1/.quorum/revision")" --mount "$M1"; }
 is_spared() { same "the follower's files" "$(files_of live)" "$(files_of good)"; }
 
@@ -117,7 +118,7 @@ take_first_advice() {
 }
 
 @test "a user who may not run rollout is refused only if a follower still delays a change" {
-    chown -R 1234 "$D"
+    give_to_user
     edit 'echo 2 >site; echo 3 >site'
     as_user rollback "$D" --now 2>said
     same doubts "$(grep -c 'cannot ask' said)" 0
@@ -250,7 +251,7 @@ take_first_advice() {
 
 @test "nor one in another path of the follower's token" {
     quorumfs publish good "$M1/$T/host"
-    chown -R 1234 "$D"
+    give_to_user
     quorumfs token create "$T-two" --read "$T/conf" --read "$T/host" -o two --mount "$M1"
     follow_late "$T" --token-file two
     edit 'cp $BAD ../host/site; cp $BAD site'
@@ -277,9 +278,10 @@ take_first_advice() {
 }
 
 @test "the switch of a link to a new directory can be undone at once" {
-    edit 'ln -s conf ../current'
+    edit 'chown 1234 ..; ln -s conf ../current'
     follow_late "$M1/$T/current"
-    edit 'mkdir ../green; cp $BAD ../green/site; ln -sfn green ../current'
+    edit 'mkdir ../green; cp $BAD ../green/site'
+    edit 'setpriv --reuid 1234 ln -sfn green ../current' # root's would be a step of that script
     wait_until 30 grep "$T/green" "$M1/.quorum/followers"
     quorumfs rollback "$M1/$T" --now --wait
     is_spared
@@ -298,7 +300,7 @@ take_first_advice() {
     warnings() { "$@" --now -n 2>&1 | grep -oE 'files that you may not see|secret|dry run' | sort | xargs; }
     local warned='dry run files that you may not see'
     mkdir -m 700 "$M1/$T/secret"
-    chown -R 1234 "$D"
+    give_to_user
     quorumfs token create "$T-ci" --publish "$T/conf" -o ci --mount "$M1"
     quorumfs follow "$D" narrow --delay 1h --once
     edit 'cp $BAD site'
@@ -336,7 +338,8 @@ take_first_advice() {
 
 @test "a follower that the rollback does not reach is no obstacle" {
     follow_late "$D"
-    edit 'cp $BAD site; cp $BAD ../nginx/conf'
+    edit 'cp $BAD site'
+    quorumfs put "$M1/$T/nginx/conf" bad
     quorumfs rollback "$M1/$T" --now
     same content "$(<"$M1/$T/nginx/conf")" 1
     is_spared
@@ -346,7 +349,7 @@ take_first_advice() {
     edit 'cp $BAD site; chmod 640 site'
     quorumfs rollback "$D" 2>&1 | grep -F "are not undone: $((good + 1)) (put \"$T/conf/site\" by cp), $good ("
     edit 'cp site t; sed -i s/bad/worse/ t; mv t site'
-    quorumfs rollback "$D" 2>&1 | grep 'are not undone: .*/t" by sed'
+    ends_with 1 '/t" by cp)' quorumfs rollback "$D"
 }
 
 @test "--to is short for --token-file, and its error says so" {

@@ -57,7 +57,9 @@ struct patch history_patch(struct client *c, const char *path);
 /* Whether a rollback would change what was touched. It clears the patch. `is_exact`: owners and
  * added attributes count. */
 int history_differs(struct patch *p, int64_t old_rev, int64_t new_rev, bool is_exact, bool *out);
-/* The same for the events from the index `first` up to `end`, taken together. */
+/* The same, exactly. What the user may not read differs, and is no error. */
+int history_may_differ(struct patch *p, int64_t old_rev, int64_t new_rev, bool *out);
+/* As history_differs, for the events from the index `first` up to `end`, taken together. */
 int history_is_change(struct history *h, size_t first, size_t end, bool *out);
 /* `st` gets the mode 0 if the path is missing. */
 int history_stat(struct history *h, const char *path, int64_t rev, struct stat *st);

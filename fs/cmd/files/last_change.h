@@ -3,18 +3,15 @@
 #ifndef QFS_FS_CMD_FILES_LAST_CHANGE_H
 #define QFS_FS_CMD_FILES_LAST_CHANGE_H
 
-#include "fs/cmd/files/patch.h"
+#include "fs/cmd/files/doubt.h"
 
 struct last_change {
     int64_t before;      /* the revision before it; 0: the history has none */
     bool is_cut;         /* its beginning may be forgotten: last_change_find fails then */
     const char *choices; /* NULL, unless that is in doubt: then the revisions that may be meant */
-    const char *emptied; /* NULL, or a file that is empty at `before` because of the same process */
-    int64_t before_emptied;
+    struct doubt doubt;  /* without `choices`: whether its command may have made more changes */
     const char
         *temporary; /* NULL, or a file that was written just before its rename, and comes back */
-    const char *writer; /* NULL, or the command whose process has also made changes just before */
-    int64_t before_writer; /* the revision before those; 0: the first may be forgotten */
 };
 
 struct earlier_changes { /* in the minute before the last one */
@@ -27,7 +24,7 @@ const char *last_change_name(struct client *c, const struct event *e);
 
 /* These return 0 or an exit status. */
 
-/* `earlier` is zeroed, or NULL. */
+/* `earlier` is zeroed. If it is NULL, out->doubt is not looked for either. */
 int last_change_find(struct client *c, const char *path, struct last_change *out,
                      struct earlier_changes *earlier);
 /* Fails if that change has undone the one before it, or with --now several: a repeated

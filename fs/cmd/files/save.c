@@ -3,6 +3,8 @@
 #include <fnmatch.h>
 #include <string.h>
 
+#include "store/base/units.h"
+
 enum { FORK_DISTANCE_MAX = 1000 }; /* of pids; a larger one means that they have wrapped around */
 
 static const char *name_of(const char *path)
@@ -45,11 +47,13 @@ bool save_is_for_announcement(const struct event *e)
            is_by_any(e, (const char *[]){"quorumfs", "qfs-keeper", NULL});
 }
 
-/* They create files with O_EXCL, so each file is empty for one revision. */
+/* None of them waits for new work, as a shell or a service does. */
 static bool does_one_job(const struct event *e)
 {
-    return is_by_any(e,
-                     (const char *[]){"cp", "git", "install", "mv", "rsync", "sed", "tar", NULL});
+    return is_by_any(e, (const char *[]){"chgrp", "chmod",    "chown", "cp",    "find", "git",
+                                         "gzip",  "install",  "ln",    "mkdir", "mv",   "patch",
+                                         "rm",    "rmdir",    "rsync", "sed",   "tar",  "tee",
+                                         "touch", "truncate", "unzip", NULL});
 }
 
 /* One process of rsync removes names and looks after directories. Its child writes the files. Both
@@ -178,10 +182,25 @@ bool save_begins_with(const struct event *first, const struct event *last, const
     return !is_file || !ends_by_removing_backup(&s);
 }
 
+/* A transaction is a whole change, and so is each request of a client of etcd's API. */
+static bool is_plain_call(const struct event *e)
+{
+    return !*e->cause && strcmp(e->command, "etcd-client") != 0;
+}
+
 bool save_has_same_writer(const struct event *a, const struct event *b)
 {
-    if (!strcmp(a->command, "etcd-client")) /* each of its requests is a whole change */
+    return is_plain_call(a) && is_plain_call(b) && a->has_writer && b->has_writer &&
+           a->member == b->member && a->uid == b->uid && a->pid == b->pid;
+}
+
+bool save_may_share_command(const struct event *earlier, const struct event *later)
+{
+    if (save_has_same_writer(earlier, later))
+        return true;
+    if (!is_plain_call(earlier) || !is_plain_call(later) ||
+        later->time_ns - earlier->time_ns > SAVE_SCRIPT_PAUSE_S * SECOND)
         return false;
-    return !*a->cause && !*b->cause && a->has_writer && b->has_writer && a->member == b->member &&
-           a->uid == b->uid && a->pid == b->pid;
+    return !earlier->has_writer || !later->has_writer ||
+           (earlier->member == later->member && earlier->uid == later->uid);
 }

@@ -10,6 +10,8 @@
 
 #include "fs/cmd/endpoint/events.h"
 
+enum { SAVE_SCRIPT_PAUSE_S = 10 }; /* between two programs of one script */
+
 struct save {              /* it borrows the strings of its events */
     struct event last;     /* its newest step */
     const char *file;      /* that is saved */
@@ -35,6 +37,9 @@ bool save_is_of_many(const struct event *first, const struct event *last);
 bool save_begins_with(const struct event *first, const struct event *last, const char *file);
 /* Whether both are known to be plain calls of one process. */
 bool save_has_same_writer(const struct event *a, const struct event *b);
+/* Whether they may be plain calls of one command: they are by one process, or one user has made
+ * them on one machine without a longer pause. A writer that the log hides may be anybody. */
+bool save_may_share_command(const struct event *earlier, const struct event *later);
 
 /* Whether the name is that of an editor's own file, which is no part of a save: a swap file, the
  * undo file of vim, or the lock or auto-save file of Emacs. */
