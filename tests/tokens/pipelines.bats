@@ -213,3 +213,36 @@ like_git() {
 }
 
 @test "random patterns copy and remove what git check-ignore does not name" { by_each_way like_git; }
+
+own_undo() {
+    echo 2 >src/a && rm -r src/d && echo 2 >src/new
+    q publish src app
+    q rollback app "$base"
+    echo 1 | tee "$M1/app/"{.a.swp,gone} && rm "$M1/app/gone"
+    echo 3 >src/a
+    q publish src app --if-revision "$base"
+    diff -r src "$M1/app"
+    ends_with 5 "revision $(<"$M1/.quorum/revision") has changed" q publish src/a app/new --if-revision "$base"
+}
+
+@test "--if-revision is not stopped by a change that was undone, or by a swap file" { by_each_way own_undo; }
+
+secrets() {
+    mkdir -m 700 src/closed
+    echo old-secret | tee src/{tls.key,opened} >src/closed/db && chmod 600 src/{tls.key,opened}
+    q publish src app
+    (umask 077 && echo by-hand-secret >"$M1/app/password" && echo new-secret >src/added)
+    echo new-secret | tee src/{tls.key,opened} >src/closed/db && chmod 644 src/opened
+    echo public >src/a && chmod 700 src
+    same status "$(status_of q publish src app -n -p --exit-code)" 1
+    same 'secrets that are shown' "$(cat out err | grep -cE '(old|new|hand)-secret')" 0
+    same 'files that are named' "$(grep -c '^Files .* differ$' out)" 5
+    grep -x +public out
+    rm -rf copy && mkdir copy && cp -a "$M1/app" copy
+    ! git -C copy apply ../out || fail 'git has applied a patch that lacks contents'
+    q publish src app -n -p --show-secrets | git -C copy apply
+    diff -r src copy/app
+    ends_with 2 'needs --patch' q publish src app -n --show-secrets
+}
+
+@test "-n -p prints no file that is closed to others on either side, unless it is asked to" { by_each_way secrets; }

@@ -37,8 +37,9 @@ int patch_compare(struct patch *p, struct comparison *k);
 /* Prints a unified diff of what was touched, or with --json the list of changes. Returns 0 or an
  * exit status. */
 int patch_print(struct patch *p, int64_t old_rev, int64_t new_rev);
-/* Prints k->changes as a unified diff. 0 or an exit status. */
-int patch_print_changes(struct comparison *k);
+/* Prints k->changes as a unified diff. Within the path `secrets_in`, which may be NULL, it leaves
+ * out each content that not everybody may read on both sides. 0 or an exit status. */
+int patch_print_changes(struct comparison *k, const char *secrets_in);
 /* Forgets what was touched. */
 void patch_clear(struct patch *p);
 
