@@ -14,7 +14,7 @@ teardown() {
     leave_cluster_test
 }
 
-@test "the command of flock(1) cannot overwrite the file after its lock is lost, not by put, sed -i or rm" {
+@test "the command of flock(1) cannot overwrite the file after its lock is lost, not by a command, sed -i or rm" {
     local away near holder
     near=$(wait_leader)
     away=$(others "$near" | head -1)
@@ -25,6 +25,7 @@ teardown() {
         echo -n lost | "$QUORUMFS" put "$0.log" >/dev/null
         echo 1 | "$QUORUMFS" put "$0" >"$1.put" 2>&1; echo "status $?" >>"$1.put"
         sed -i s/5/1/ "$0" 2>>"$1.put"; rm -f "$0" 2>>"$1.put"; mv "$0" "$0.moved" 2>>"$1.put"
+        for command in "publish $1.put $0" "rollback $0" "rm $0"; do "$QUORUMFS" $command; done 2>"$1.others"
         echo $((v + 1)) >"$0"' "$QFS_ROOT/m$away/$T" "$QFS_ROOT/go-on" 3>&- &
     holder=$!
     wait_until 10 test -e "$QFS_ROOT/go-on.waits"
@@ -38,6 +39,7 @@ teardown() {
     grep -F "nothing was changed: \"$T\": your lock on it is lost" "$QFS_ROOT/go-on.put"
     grep -x 'status 1' "$QFS_ROOT/go-on.put"
     same 'refusals of sed, rm and mv' "$(grep -c 'Stale file handle' "$QFS_ROOT/go-on.put")" 3
+    same refusals "$(grep -c 'your lock on it is lost' "$QFS_ROOT/go-on.others")" 3
     holds "$M1/$T.log" lost # its other files are not fenced
     echo 7 | "$QUORUMFS" put "$QFS_ROOT/m$away/$T"
     write_on "$away" "$T" 6 # the descriptor with the lost lock is closed

@@ -55,8 +55,21 @@ def list_all(path: str) -> None:
                 list_all(entry.path)
 
 
+def refuse_planted(path: str) -> None:
+    """What open does with O_CREAT under fs.protected_regular = 2, which this kernel may lack."""
+    above = os.stat(os.path.dirname(path))
+    is_shared = above.st_mode & stat.S_ISVTX and above.st_mode & (stat.S_IWGRP | stat.S_IWOTH)
+    if (
+        is_shared
+        and os.path.isfile(path)
+        and os.stat(path).st_uid not in (os.getuid(), above.st_uid)
+    ):
+        raise PermissionError(path)
+
+
 def put(path: str, content: bytes, mode: int) -> None:
     os.makedirs(os.path.dirname(path), exist_ok=True)
+    refuse_planted(path)
     write(path, content)
     if mode and mode != mode_of(path):
         os.chmod(path, mode)
@@ -97,6 +110,8 @@ def copy(source: str, path: str, is_top: bool = False) -> None:
         with writable_if_own(os.path.dirname(path)):
             remove_all(path)
     if not is_dir:
+        if os.access(path, os.W_OK):
+            refuse_planted(path)
         return replace(path, read(source), mode_of(source), not is_top)
     if not os.path.lexists(path):
         with directory:

@@ -17,8 +17,9 @@ int path_is_entry(const struct dirent *e);
 char *path_concat(const char *dir, const char *name);
 /* The absolute path, by its text alone. NULL: errno says why not. */
 const char *path_absolute(struct client *c, const char *path);
-/* The absolute path without symbolic links, as far as it exists. A link at its end stays unless
- * `follow` is set. NULL: errno says why not. */
+/* As realpath(3), but it refuses a protected link (symlinks.h). NULL: errno says why not. */
+const char *path_resolve_existing(struct client *c, const char *path);
+/* The same as far as the path exists. A link at its end stays unless `follow` is set. */
 const char *path_resolve(struct client *c, const char *path, bool follow);
 
 /* Appends all that can be read from a descriptor. 0 or an errno. */

@@ -66,6 +66,33 @@ const char *symlinks_follow(struct client *c, const char *absolute,
     return symlinks_follow_by(c, absolute, read_and_visit, &(struct visit){each, data});
 }
 
+/* Anybody can put a link into a directory like /tmp. */
+bool symlinks_is_protected(const struct stat *link, const struct stat *dir, uid_t follower)
+{
+    return dir->st_mode & S_ISVTX && dir->st_mode & S_IWOTH && link->st_uid != follower &&
+           link->st_uid != dir->st_uid;
+}
+
+static void note_protected(struct client *c, const char *link, void *is_protected)
+{
+    struct stat dir, st;
+
+    if (lstat(link, &st)) /* it has just gone, and may have been anybody's */
+        st.st_uid = (uid_t)-1;
+    if (stat(client_format(c, "%.*s/", (int)(strrchr(link, '/') - link), link), &dir) ||
+        symlinks_is_protected(&st, &dir, geteuid()))
+        *(bool *)is_protected = true;
+}
+
+const char *symlinks_follow_unprotected(struct client *c, const char *absolute)
+{
+    bool is_protected = false;
+    const char *end = symlinks_follow(c, absolute, note_protected, &is_protected);
+
+    errno = EACCES;
+    return is_protected ? NULL : end;
+}
+
 struct trust_check {
     uid_t owner;           /* of the directory, or of the nearest one above it that exists */
     const char *untrusted; /* a link; NULL: there is none */

@@ -2,6 +2,8 @@
 #ifndef QFS_FS_CMD_BASE_SYMLINKS_H
 #define QFS_FS_CMD_BASE_SYMLINKS_H
 
+#include <sys/stat.h>
+
 #include "fs/cmd/base/client.h"
 
 enum { SYMLINKS_MAX = 40 }; /* on one path, as the kernel has it */
@@ -16,6 +18,11 @@ const char *symlinks_follow(struct client *c, const char *absolute,
 typedef const char *(*symlinks_read_cb)(struct client *c, const char *path, void *data);
 const char *symlinks_follow_by(struct client *c, const char *absolute, symlinks_read_cb read_link,
                                void *data);
+/* The rule of the sysctl fs.protected_symlinks, which readlink(2) and realpath(3) do not know:
+ * whether that user must not follow a link in that directory. It binds root too. */
+bool symlinks_is_protected(const struct stat *link, const struct stat *dir, uid_t follower);
+/* Where an absolute path ends; the root is "". NULL with EACCES: it leads through such a link. */
+const char *symlinks_follow_unprotected(struct client *c, const char *absolute);
 /* The target of a link. NULL: errno says why there is none. */
 const char *symlinks_read(struct client *c, const char *path);
 

@@ -157,5 +157,7 @@ int mount_open_path(struct client *c, const char *path, bool follow, const char 
         return client_fail(c, "\"%s\" is in .quorum, which is not part of the tree", path);
     mount_open_root(c, mount);
     c->endpoint->rules.is_read_only = trees_is_read_only(c, absolute);
+    c->endpoint->rules.named.local = absolute;
+    c->endpoint->rules.named.path = *out;
     return 0;
 }
