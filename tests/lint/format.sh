@@ -19,6 +19,6 @@ check '\.(sh|bash|bats)$' shellcheck --external-sources
 check '\.go$' sh -c '! gofmt -d "$@" 2>&1 | grep .' sh
 check '\.py$' black --quiet --check --diff --line-length 100
 check '\.py$' pyflakes3
-check '\.py$' mypy --disallow-untyped-defs --follow-imports silent --cache-dir /dev/null
+check '\.py$' env MYPYPATH=tests/lib mypy --disallow-untyped-defs --follow-imports silent --cache-dir /dev/null
 [ $bad = 0 ] || echo "If a file only has a new name, write that name into tests/lint/unformatted."
 exit $bad
