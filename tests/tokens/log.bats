@@ -296,8 +296,8 @@ has_switched() { (($(switches_of "$1") >= $2)); }
 }
 
 @test "rollback says once that it cannot see the lease of a file" {
-    quorumfs publish good "$D" --owner 1234:0
-    install -m 600 good/a "$D/closed"
+    chown 1234 "$D"
+    quorumfs put "$D/closed" secret --mode 600
     as_user rollback "$D" 2>&1 | tee warnings
     same warnings "$(grep -c 'without a lease' warnings)" 1
 }

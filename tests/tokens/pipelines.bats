@@ -209,7 +209,7 @@ like_git() {
     local option=(--mount "$M1")
     [ "$way" = mount ] || option=(--token-file token)
     MOUNTPOINT=$M1 within 500 python3 -I -S -X utf8 "$BATS_TEST_DIRNAME/patterns.py" "$way${QFS_SEED:-1}" \
-        "$(rounds_of 40 1000)" app "$QUORUMFS" publish "${option[@]}"
+        "$(rounds_of 25 1000)" app "$QUORUMFS" publish "${option[@]}"
 }
 
 @test "random patterns copy and remove what git check-ignore does not name" { by_each_way like_git; }

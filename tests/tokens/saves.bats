@@ -121,7 +121,7 @@ undoes_only_rename() {
 @test "a script, or another program that has changed several files, is not undone in part" {
     local command before
     for command in 'perl -pi -e s/good/bad/ site other' 'echo bad >site; echo bad >other' \
-        'find . -type f -exec rm {} ";"' 'sed -i s/good/bad/ site; chmod 600 other' 'rm site; cp old site' \
+        'find . -type f -exec rm {} ";"' 'sed -i s/good/bad/ site; chmod 600 other' 'rm site; cp "$0/site" .' \
         'rm ./*; rmdir ../conf' \
         'python3 -I -S -c "import shutil; shutil.copytree(\"$0\", \".\", dirs_exist_ok=True)"'; do
         before=$(<"$M1/.quorum/revision")
