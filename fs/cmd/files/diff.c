@@ -3,6 +3,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "fs/cmd/base/nudge.h"
 #include "fs/cmd/base/pager.h"
 #include "fs/cmd/endpoint/endpoint.h"
 #include "fs/cmd/endpoint/old_path.h"
@@ -40,7 +41,7 @@ static int take_words(struct client *c, struct diff_words *out)
         (!words[1] || take_range(c, words[1], &swapped)))
         *out = swapped;
     if (c->n_words == 2 && out->old_rev && !revision_is_spelled(c, out->old_rev) &&
-        access(words[0], F_OK) == 0)
+        nudge_exists(words[0]))
         return client_usage(c,
                             "bad revision \"%s\": to compare it with the tree, use quorumfs "
                             "publish SRC DEST --dry-run --patch",
