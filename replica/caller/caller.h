@@ -84,6 +84,10 @@ char *const *token_caller_paths(const struct token_caller *c);
 int token_caller_ask(struct token_caller *c, int wait_ms, struct path_listing *listing,
                      void (*touched)(void *data, const char *path), void *data,
                      struct token_news *news, struct buf *why);
+/* Waits as long for any event in the followed paths, or for the end of a writer there.
+ * `quiet_until` gets 0 if one may have come since the last call, and else a revision up to which
+ * none has. */
+int token_caller_await(struct token_caller *c, int wait_ms, int64_t *quiet_until, struct buf *why);
 /* Fetches the content of an entry, and of wanted ones behind it. `end` gets the index behind them.
  */
 int token_caller_get(struct token_caller *c, struct path_listing *listing, size_t first,

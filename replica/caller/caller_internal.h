@@ -17,7 +17,7 @@ struct token_caller {
     int patience_ms;                  /* with a member that says nothing */
     char *path;                       /* owned; that it follows, or NULL */
     char *paths[TOKEN_PATHS_MAX + 1]; /* owned */
-    bool has_listing, shows_hurried;
+    bool has_listing, has_unfinished, shows_hurried;
     uint64_t above_sum;
     bool needs_proof; /* the member is not known by its key */
     int64_t level;    /* of the store */

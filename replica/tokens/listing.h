@@ -9,18 +9,20 @@
 struct path_entry {
     char *path; /* owned; from the root of the tree */
     uint32_t mode, uid, gid;
-    uint64_t size, hash; /* of the content; a directory has 0 */
-    uint8_t *content;    /* owned; NULL: it is not here. A link always has it */
+    uint64_t size, hash;   /* of the content; a directory has 0 */
+    uint8_t *content;      /* owned; NULL: it is not here. A link always has it */
+    int64_t unfinished_ns; /* as in struct replica_version, by this machine's clock */
     union {
         struct { /* on a member */
             uint64_t ino;
             int64_t version;     /* store_attr.content */
             int64_t changed_rev; /* at which it last differed */
         };
-        struct {                 /* on a follower */
-            bool is_way;         /* a directory above the token's paths */
-            bool is_wanted;      /* its content is to be fetched */
-            const void *details; /* the caller's */
+        struct {                     /* on a follower */
+            bool is_way;             /* a directory above the token's paths */
+            bool is_wanted;          /* its content is to be fetched */
+            bool was_finished_later; /* as in struct replica_version */
+            const void *details;     /* the caller's */
         };
     };
 };
@@ -34,6 +36,9 @@ int listing_order(const char *a, const char *b);
 bool path_entries_differ(const struct path_entry *a, const struct path_entry *b);
 void path_entry_fini(struct path_entry *e);
 uint64_t listing_hash(const void *content, size_t len);
+/* `unfinished_ns` travels as an age. Both keep a 0, and make none. */
+uint64_t listing_age_ms(int64_t began_ns);
+int64_t listing_began_ns(uint64_t age_ms);
 
 struct path_entry *path_listing_find(const struct path_listing *l, const char *path); /* or NULL */
 /* Appends an entry with a copy of the path and the content. NULL: there is no memory. */

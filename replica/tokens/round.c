@@ -117,6 +117,8 @@ static int walk_views(struct token_server *ts, int64_t rev)
         bool differs = false;
 
         err = v->is_woken && !v->err ? view_walk(&ts->views, v, rev, &differs) : 0;
+        if (!err)
+            view_look_at_writers(&ts->views, v, rev);
         if (!differs)
             continue;
         pthread_mutex_lock(&ts->lock);

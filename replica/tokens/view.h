@@ -7,6 +7,7 @@
 
 #include <uthash.h>
 
+#include "replica/replica.h"
 #include "replica/tokens/listing.h"
 #include "store/store.h"
 
@@ -24,9 +25,12 @@ struct view {
     UT_hash_handle hh;
     unsigned n_users;
     struct path_listing listing;
-    struct path_listing above; /* the directories on the way to it */
+    struct path_listing above;      /* the directories on the way to it */
+    struct path_listing unfinished; /* those of its files */
+    uint64_t unfinished_sum;        /* of their paths */
     size_t bytes;
 
+    int64_t walked_rev; /* at which it was last read, since an event had woken it */
     int64_t
         changed_rev; /* at which something last differed; written under the token server's lock */
     int64_t before_rev; /* at which something differed before that */
@@ -57,6 +61,7 @@ struct view {
 };
 
 struct views {
+    struct replica *replica;
     struct store_reader *reader;
     struct view *all;
     struct view_rope *ropes;
@@ -73,6 +78,8 @@ void views_wake(struct views *vs, const struct store_event *e, bool hurries);
 /* Walks a view that is woken. `differs`: its followers have to be told. QE_STALE: `rev` is
  * compacted, and it stays woken. */
 int view_walk(struct views *vs, struct view *v, int64_t rev, bool *differs);
+/* Drops the unfinished files whose writers are done. That makes no event. */
+void view_look_at_writers(struct views *vs, struct view *v, int64_t rev);
 
 bool view_is_hurried(struct store_reader *reader, int64_t rev); /* it was published with --now */
 
@@ -84,6 +91,7 @@ int view_find(struct store_reader *reader, int64_t rev, const char *path, struct
 /* ---- scan.c ---- */
 
 struct scan {
+    struct replica *replica;
     struct store_reader *reader;
     int64_t rev;
     const struct path_listing *old; /* its hashes spare the reading of contents */

@@ -274,7 +274,7 @@ lists() { becomes "the servers" "$1" grep -c server web.list; }
     command -v nginx >/dev/null || skip "nginx is not installed"
     local i began
     prepare_nginx
-    same lines "$(block 1 | wc -l) $(block 2 | wc -l)" '1 4'
+    same lines "$(block 1 | wc -l) $(block 2 | wc -l)" '1 11'
     shell nginx nginx
     QUORUMFS_TOKEN_FILE=$S/reader shell list "$(block 2)"
     for i in 1 2 3; do
@@ -302,8 +302,23 @@ lists() { becomes "the servers" "$1" grep -c server web.list; }
 
 @test "the manual's list for nginx has servers with names and with IPv6 too" {
     mkdir bin && ln -s "$QUORUMFS" bin/quorumfs && ln -s /bin/true bin/nginx
-    echo 10.0.0.7:80 >"$M1/$T/a" && echo web-7.lan:80 >"$M1/$T/b" && echo '[fd00::7]:80' >"$M1/$T/c"
+    echo 10.0.0.7:80 >"$M1/$T/a" && echo web_1-7.lan:80 >"$M1/$T/b" && echo '[fd00::7]:80' >"$M1/$T/c"
     echo 'x:80; include /etc/shadow:1' >"$M1/$T/d"
     PATH=$S/bin:$PATH QUORUMFS_TOKEN_FILE=$S/reader shell list "$(block 2)"
-    becomes list 'server 10.0.0.7:80; server web-7.lan:80; server [fd00::7]:80;' xargs -a web.list
+    becomes list 'server 10.0.0.7:80; server web_1-7.lan:80; server [fd00::7]:80;' xargs -a web.list
+}
+
+@test "a bad entry in the manual's list for nginx harms only itself, and is named" {
+    command -v nginx >/dev/null || skip "nginx is not installed"
+    prepare_nginx
+    printf %s "$HOST:8081" >"$M1/$T/plain"
+    echo "$HOST" >"$M1/$T/portless"
+    echo "$HOST:99999" >"$M1/$T/refused"
+    echo "$HOST:8082 down" >"$M1/$T/words"
+    shell nginx nginx
+    QUORUMFS_TOKEN_FILE=$S/reader shell list "$(block 2)"
+    becomes list "server $HOST:8081; server $HOST;" xargs -a web.list
+    grep "$T/refused is left out" list.err
+    grep "$T/words is left out" list.err
+    nginx -t
 }

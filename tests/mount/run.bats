@@ -125,7 +125,8 @@ is_held() { ends_with 75 'held by another' quorumfs lock --mount "$MNT" "$name" 
     quorumfs lock --mount "$MNT" "$name" -- test ! -e "/proc/$(cat begun)"
     rm end
     same "a command that goes into the background" \
-        "$(quorumfs lock --mount "$MNT" "$name" -- sh -c '"$@" >/dev/null 2>&1 & echo left' - "${waits_for_end[@]}" 2>&1)" left
+        "$(quorumfs lock --mount "$MNT" "$name" -- sh -c '"$@" >/dev/null 2>&1 & echo left' - "${waits_for_end[@]}" 2>&1 |
+            sed '/goes on, and keeps the lock/d')" left
     is_held
     touch end
     quorumfs lock --mount "$MNT" "$name" -- true

@@ -50,8 +50,10 @@ struct child {
     char survivors[ENDING_TEXT_SIZE];
     /* While this is set, child_wait does not let the wrapper end with the status of COMMAND. */
     bool withholds_status;
-    /* If it is set, it runs before SIGTERM is passed on, and may take some seconds. */
-    void (*before_term)(void *data);
+    const char *holds; /* what the descendants that outlive COMMAND hold on to, for a message */
+    /* If it is set, it runs before a signal that asks for the end is passed on, and may take some
+     * seconds. */
+    void (*before_end)(void *data);
     void *data;
     /* For each signal: when the keeper got it, and until when COMMAND is taken to have it. */
     int64_t seen_ns[NSIG], delivered_ns[NSIG];
@@ -100,6 +102,18 @@ typedef void (*child_become_cb)(void *data);
 
 /* 0 or an errno. */
 int child_start(struct client *c, child_become_cb become, void *data, struct child_job *job);
+struct child_watch {
+    int64_t timeout_ns; /* 0: none */
+    const int *fd;      /* `look` is called when this is readable, and else after look_ms */
+    int look_ms;
+    const char *(*look)(void *data, bool is_readable); /* returns as child_await does */
+    void *data;
+};
+/* NULL: COMMAND has ended. Else why it has to be ended, as in "did not end within 30 s". A signal
+ * that has a handler is such a reason. */
+const char *child_await(struct client *c, const struct child_job *job, const struct child_watch *w);
+/* The limit of --timeout for a run, or its default. 0 or an exit status. */
+int child_take_timeout(struct client *c, int64_t *out_ns);
 void child_finish(struct child_job *job, enum child_fate fate);
 
 #endif

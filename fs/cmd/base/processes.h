@@ -27,7 +27,8 @@ bool processes_next_named(struct process_scan *scan, const char *name);
 
 bool process_read(pid_t pid, struct process *out); /* false: it has ended */
 bool process_is_running(const struct process *p);
-bool process_shares_mounts(pid_t pid); /* it is in our mount namespace */
+bool process_ignores(pid_t pid, int signal); /* false also if that cannot be seen */
+bool process_shares_mounts(pid_t pid);       /* it is in our mount namespace */
 
 /* Start with only `pid` set, and call process_next_file until it returns false. */
 struct file_scan {

@@ -1,6 +1,7 @@
 /* A command that keeps running has to learn of each change of a path, in order, over restarts and
- * outages. A mount has streams for that, and follows links. Other endpoints are asked again and
- * again. A token without --history gets only states, so quick changes may merge there.
+ * outages. A mount has streams for that, and follows links. With a token, the member rings when
+ * there is more in the log. The socket of `serve` is asked again and again. A token without
+ * --history gets only states, so quick changes may merge there.
  *
  * Functions that return an int return 0 or an exit status. subscription_close follows an open, also
  * one that has failed. */
@@ -9,11 +10,14 @@
 
 #include "fs/cmd/endpoint/events.h"
 #include "fs/cmd/endpoint/side.h"
+#include "fs/cmd/endpoint/unfinished.h"
 
 struct route { /* where a path leads at some revision */
     struct buf path;
     struct buf links; /* those of the tree on the way there, each with a NUL */
 };
+
+void route_fini(struct route *r);
 
 struct subscription {
     struct client *c;
@@ -23,6 +27,7 @@ struct subscription {
     int64_t until_ns;      /* no pause lasts beyond this boot time; 0: there is no limit */
     bool ends_with_output; /* the process gets SIGPIPE when nobody reads its output any more */
     bool tells_undone; /* between states, paths that may have changed and changed back get events */
+    int wake_fd;       /* on a mount, a pause ends if this is readable; -1: there is none */
 
     struct route route;         /* at `at` */
     const char *local;          /* the absolute path whose links are followed; NULL: none are */
@@ -34,6 +39,14 @@ struct subscription {
     int64_t answered_ns;        /* when a majority was last known to be there */
     bool is_cut_off, has_ended; /* the member */
     struct states *states;      /* NULL: the log is read */
+
+    bool is_ringing;  /* the member was asked to ring */
+    int64_t ring_ns;  /* after a failure, it is not asked to before this boot time */
+    int ring_pause_s; /* which was so long after it */
+
+    bool holds_back;              /* the events of unfinished files */
+    struct unfinished unfinished; /* such files, and those that the caller has added */
+    int64_t delivered;            /* `at` when the log was last read */
 
     bool fills_gaps;          /* see gap.h, which the following ones are for */
     int64_t last_event;       /* its revision, or that of the beginning */
@@ -53,6 +66,13 @@ int subscription_open_log(struct client *c, const char *path, int64_t at, int64_
 /* After the open. Changes that a closed directory has hidden then come as events without a writer,
  * and a compaction is no failure if the path has stayed the same. */
 void subscription_fill_gaps(struct subscription *s);
+/* After the open. A file's events then come only when it is finished. If its writer ends without a
+ * further commit, a `put` comes late, with the revision that the subscription has reached. */
+void subscription_hold_back(struct subscription *s);
+/* After that, for one that goes on where another has ended: it also awaits what that one held. */
+int subscription_resume(struct subscription *s);
+/* Whether the path is a finished file at that revision. If not, an event comes when it is. */
+int subscription_check_finished(struct subscription *s, int64_t rev, bool *is_finished);
 /* Fills the empty `out` with the events of whole revisions, or returns without any after a short
  * time. It tells the user of an outage, and goes on unless --require-majority is given. */
 int subscription_next(struct subscription *s, struct events *out);
@@ -62,6 +82,9 @@ int subscription_limit_ms(const struct subscription *s, int64_t ms);
 const char *subscription_path(struct subscription *s);
 /* Opens that path, without what is below it, at a revision at which it is known to lead there. */
 int subscription_look(struct subscription *s, int64_t rev, struct side *out);
+/* Where a symbolic link of the tree leads, if s->local is set. 0 or an errno; EXDEV: out of it. */
+int subscription_follow_link(struct subscription *s, const char *link, int64_t rev,
+                             struct route *out);
 void subscription_close(struct subscription *s);
 
 #endif

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "fs/cmd/base/path.h"
+#include "fs/cmd/endpoint/listed.h"
 #include "fs/cmd/files/save.h"
 #include "fs/cmd/follow/built.h"
 #include "fs/cmd/follow/follower.h"
@@ -11,6 +12,60 @@ bool attempt_keeps_built(const struct follower *f)
 {
     return !f->plain.c && f->opt.reload.command && built_exists(&f->mirror);
 }
+
+/* ---- Unfinished files. The copy keeps what it has of them. ---- */
+
+/* A side in .quorum/at knows nothing of writers, so the member is asked. */
+static int find_unfinished(struct follower *f, int64_t rev, const struct path_listing *names,
+                           struct attempt *a)
+{
+    struct side asked = {.root = -1, .top = ""};
+    const int error =
+        a->new.listing || !names->n
+            ? 0
+            : listed_open_names(f->c, names, 0, &(struct revision_query){.rev = rev}, &asked);
+
+    for (size_t i = 0; !error && i < names->n; i++) {
+        const struct path_entry *e =
+            path_listing_find(a->new.listing ? a->new.listing : asked.listing, names->list[i].path);
+
+        if (!e || !e->unfinished_ns)
+            continue;
+        client_memory(path_listing_put(
+            &a->unfinished,
+            &(struct path_entry){.path = e->path, .unfinished_ns = e->unfinished_ns}));
+        if (!f->c->option[CLIENT_TOKEN_FILE])
+            unfinished_add(&f->source->unfinished, e->path);
+    }
+    side_close(&asked);
+    return error ? compare_unreadable(&a->k, &a->new, f->source->path, error) : 0;
+}
+
+static bool brings_file(const struct change *x)
+{
+    return x->type == S_IFREG && x->kind != CHANGE_REMOVED;
+}
+
+static int skip_unfinished(struct follower *f, int64_t rev, struct attempt *a)
+{
+    struct changes *changes = &a->k.changes;
+    struct path_listing names = {0};
+    int status;
+
+    for (size_t i = 0; !a->one_file.n && i < changes->n; i++)
+        if (brings_file(&changes->list[i]))
+            client_memory(
+                path_listing_add(&names, &(struct path_entry){.path = changes->list[i].path}));
+    status = find_unfinished(f, rev, &names, a);
+    path_listing_fini(&names);
+    for (struct change *x = changes->list; a->unfinished.n && x < changes->list + changes->n; x++)
+        x->spared = x->spared || a->one_file.n ||
+                    (brings_file(x) && path_listing_find(&a->unfinished, x->path));
+    changes_drop_spared(changes);
+    return status;
+}
+
+/* ---- Comparing ---- */
 
 /* Makes the new side a directory that has only this file. */
 static int wrap_file(struct follower *f, struct attempt *a, const struct side_entry *e,
@@ -67,6 +122,12 @@ static int open_tree(struct follower *f, int64_t rev, struct attempt *a)
         a->new.narrow.owner = (struct owner){st.st_uid, st.st_gid};
     }
     status = f->plain.c ? plain_find_root(&f->plain, S_ISREG(st.st_mode), &name) : 0;
+    if (!status && S_ISREG(st.st_mode))
+        status = find_unfinished(
+            f, rev,
+            &(struct path_listing){
+                .list = &(struct path_entry){.path = client_format(f->c, "%s", s->path)}, .n = 1},
+            a);
     if (status || !S_ISREG(st.st_mode))
         return status;
     /* An entry lasts only until the next lookup. */
@@ -141,6 +202,8 @@ static int compare_revision(struct follower *f, int64_t rev, enum attempt_kind k
                                         : patch_compare(&s->touched, &a->k);
     if (!status && kind != ATTEMPT_HELD && !a->one_file.n)
         skip_swap_files(&a->k.changes);
+    if (!status && kind != ATTEMPT_HELD)
+        status = skip_unfinished(f, rev, a);
     if (!status && kind != ATTEMPT_HELD && s->kind->keep_vanished)
         s->kind->keep_vanished(s, &a->new, &a->k.changes);
     if (!status && kind != ATTEMPT_TO_HOLD && source_compares_all(s) && attempt_keeps_built(f))
@@ -193,4 +256,5 @@ void attempt_fini(struct attempt *a)
     side_forget(&a->old);
     side_close(&a->new);
     path_listing_fini(&a->one_file);
+    path_listing_fini(&a->unfinished);
 }

@@ -25,6 +25,7 @@ struct follower {
     int64_t refused_rev;  /* `newest`, or one that could not wait for that */
     uint64_t refused_sum; /* of the changes that are refused for good; 0: there are none */
     bool owes_reload;     /* the good copy is back, and its reload has failed */
+    bool awaits_writer;   /* `next_ns` is when the wait for an unfinished file ends */
     int64_t reported_ns;
     int64_t started_ns;
     int64_t owed_ns;     /* since when it owes that */
@@ -41,6 +42,7 @@ struct attempt {
     struct side old, new;
     struct comparison k;
     struct path_listing one_file;
+    struct path_listing unfinished; /* the files whose changes were left out */
 };
 
 enum attempt_kind {

@@ -6,6 +6,7 @@
 #include <signal.h>
 
 #include "fs/cmd/endpoint/compare.h"
+#include "fs/cmd/endpoint/unfinished.h"
 #include "fs/cmd/files/patch.h"
 #include "fs/cmd/files/reports.h"
 
@@ -26,6 +27,7 @@ struct source {
     int64_t seen;                        /* all changes are known up to here */
     struct patch touched;                /* since the good copy */
     size_t n_touched;                    /* SOURCE_TOUCHED_MAX: all has to be compared */
+    struct unfinished unfinished;        /* on a mount: files whose writer's end is news */
     int64_t retry_ns;                    /* the pause after a failure, before the next `begin` */
     const volatile sig_atomic_t *ending; /* not 0: a signal has asked for the end */
     int wake_fd;                         /* readable if that signal comes during `await` */

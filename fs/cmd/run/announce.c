@@ -13,7 +13,7 @@
 #include "fs/cmd/endpoint/open.h"
 #include "store/base/units.h"
 
-enum { WITHDRAWAL_S = 3 }; /* for which SIGTERM is held back at most */
+enum { WITHDRAWAL_S = 3 }; /* for which a signal for the end is held back at most */
 
 struct announcer {
     struct announcement *a;
@@ -86,7 +86,7 @@ static void *tend_file(void *data)
     return NULL;
 }
 
-static void withdraw_before_term(void *data)
+static void withdraw_before_end(void *data)
 {
     struct announcer *n = data;
     struct timespec until;
@@ -99,7 +99,7 @@ static void withdraw_before_term(void *data)
     until.tv_sec += WITHDRAWAL_S;
     n->has_thread = pthread_timedjoin_np(n->thread, NULL, &until) != 0;
     if (n->has_thread)
-        client_warn("\"%s\" is not removed yet, but its command gets SIGTERM now", n->a->path);
+        client_warn("\"%s\" is not removed yet, but its command gets the signal now", n->a->path);
 }
 
 static int keep(struct child *child, void *data)
@@ -108,10 +108,11 @@ static int keep(struct child *child, void *data)
     struct announcement *a = n->a;
     int error;
 
+    child->holds = client_format(a->c, "\"%s\" announced", a->path);
     a->stop = eventfd(0, EFD_CLOEXEC);
     error = a->stop < 0 ? errno : pthread_create(&n->thread, NULL, tend_file, n);
     n->has_thread = !error;
-    child->before_term = withdraw_before_term;
+    child->before_end = withdraw_before_end;
     child->data = n;
     if (error) {
         client_warn("\"%s\" cannot be kept announced, so its command has to end: %s", a->path,
@@ -124,7 +125,7 @@ static int keep(struct child *child, void *data)
         (void)eventfd_write(a->stop, 1);
     if (n->has_thread)
         pthread_join(n->thread, NULL);
-    else /* an outage may have ended since SIGTERM */
+    else /* an outage may have ended since the signal */
         withdraw(a, error);
     if (a->close)
         a->close(a);

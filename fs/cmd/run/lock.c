@@ -379,6 +379,7 @@ static int keep(struct child *child, void *data)
     bool has_ended = true;
     int error;
 
+    child->holds = client_format(l->c, "the lock \"%s\"", l->name);
     l->done = eventfd(0, EFD_CLOEXEC);
     error = l->done < 0 ? errno
                         : pthread_create(&watcher, NULL, l->by_token ? renew_lock : watch_lock, l);

@@ -4,6 +4,8 @@
  *     revision, time, event, path, old path, member, uid, pid, command, cause,
  *     and the names of the author, in the order of enum store_author_name
  *
+ * One more column, LOG_UNFINISHED, follows if the event has left a file unfinished.
+ *
  * One read looks at a bounded number of events. So the last line is "end" and the revision up to
  * which the file is complete.
  *
@@ -15,6 +17,8 @@
 #include "fs/service/log/feed_block.h"
 #include "fs/service/service.h"
 
+#define LOG_UNFINISHED "unfinished"
+
 struct log_range {
     int64_t after, last;
 };
@@ -23,6 +27,7 @@ struct log_range {
 bool log_range_parse(const char *name, struct log_range *out);
 
 struct log_query {
+    struct replica *replica;
     struct log_range range;
     struct feed_filter filter;
     struct cancel cancel;

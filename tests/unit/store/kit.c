@@ -241,7 +241,7 @@ static void on_lives(void *data, const struct store_life_event *e, size_t n)
 
 int kit_apply_encoded(struct kit *k, const struct store_bytes *list, size_t n)
 {
-    struct store_sink sink = {k, on_result, on_changed, on_members, on_locks, on_lives};
+    struct store_sink sink = {.data = k, .result = on_result, .changed = on_changed, .members = on_members, .locks = on_locks, .lives = on_lives};
     struct buf entry = {0};
     struct store_entry e;
     int err;

@@ -1,0 +1,258 @@
+#include "replica/apply/writing.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <uthash.h>
+
+#include "replica/member.h"
+#include "store/base/clock.h"
+#include "store/base/log.h"
+
+#define WRITERS_FILE "writers"
+
+enum {
+    OPEN_MAX = 100000, /* further files count as finished */
+    PAST_MAX = 16384,
+    PAST_OF_FILE_MAX = 64,
+    LINE_BYTES_MAX = 6 * 21,
+};
+
+struct span { /* what one writer has done to a file, in revisions */
+    int64_t first;
+    int64_t content; /* from here on the file is as the writer has left it */
+    int64_t last;    /* the last event of the file */
+    int64_t done;    /* the newest one when the writer was done */
+    int64_t began_ns;
+};
+
+struct open_writer {
+    uint64_t ino, session;
+    struct span span;
+    UT_hash_handle hh;
+};
+
+struct past_writers {
+    uint64_t ino;
+    struct span *spans; /* owned; oldest first */
+    size_t n;
+    UT_hash_handle hh;
+};
+
+/* ---- Writers that have ended. All is under the lock. ---- */
+
+static void drop_past(struct writing *w, struct past_writers *p)
+{
+    HASH_DEL(w->past, p);
+    w->n_past -= p->n;
+    free(p->spans);
+    free(p);
+}
+
+static void keep_span(struct writing *w, uint64_t ino, const struct span *span)
+{
+    struct past_writers *p = calloc(1, sizeof *p), *old;
+
+    HASH_FIND(hh, w->past, &ino, sizeof ino, old);
+    if (!p)
+        return;
+    p->ino = ino;
+    p->n = !old ? 1 : old->n < PAST_OF_FILE_MAX ? old->n + 1 : old->n;
+    p->spans = calloc(p->n, sizeof *p->spans);
+    if (p->spans && old) {
+        memcpy(p->spans, old->spans + old->n - (p->n - 1), (p->n - 1) * sizeof *p->spans);
+        drop_past(w, old);
+    }
+    if (p->spans)
+        HASH_ADD(hh, w->past, ino, sizeof ino, p);
+    if (!p->hh.tbl) {
+        free(p->spans);
+        free(p);
+        return;
+    }
+    p->spans[p->n - 1] = *span;
+    for (w->n_past += p->n; w->past && w->n_past > PAST_MAX;)
+        drop_past(w, w->past);
+}
+
+/* ---- Writers that go on. Likewise. ---- */
+
+static struct open_writer *find_open(const struct writing *w, uint64_t ino)
+{
+    struct open_writer *o;
+
+    HASH_FIND(hh, w->open, &ino, sizeof ino, o);
+    return o;
+}
+
+/* NULL: there is no room. */
+static struct open_writer *add_open(struct writing *w, uint64_t ino, int64_t first)
+{
+    struct open_writer *o = HASH_COUNT(w->open) < OPEN_MAX ? calloc(1, sizeof *o) : NULL;
+
+    if (!o)
+        return NULL;
+    *o = (struct open_writer){.ino = ino, .span = {first, .began_ns = clock_boottime_ns()}};
+    HASH_ADD(hh, w->open, ino, sizeof ino, o);
+    if (o->hh.tbl)
+        return o;
+    free(o);
+    return NULL;
+}
+
+static void drop_open(struct writing *w, struct open_writer *o)
+{
+    invariant(w->open);
+    HASH_DEL(w->open, o);
+    free(o);
+}
+
+static void end_open(struct writing *w, struct open_writer *o, int64_t rev)
+{
+    o->span.done = rev;
+    if (o->span.first < rev)
+        keep_span(w, o->ino, &o->span);
+    drop_open(w, o);
+}
+
+static void end_session(struct writing *w, uint64_t session, int64_t rev)
+{
+    for (struct open_writer *o = w->open, *next; o; o = next) {
+        next = o->hh.next;
+        if (o->session == session)
+            end_open(w, o, rev);
+    }
+}
+
+static void follow(struct writing *w, const struct store_change *c)
+{
+    const bool goes_on = c->op == STORE_EV_PUT && c->is_unfinished;
+    struct open_writer *o = find_open(w, c->ino);
+
+    if (c->op == STORE_WRITER_DONE && !c->ino)
+        end_session(w, c->session, c->rev);
+    if (!o && goes_on)
+        o = add_open(w, c->ino, c->rev);
+    if (!o)
+        return;
+    if (c->op != STORE_WRITER_DONE)
+        o->span.last = c->rev;
+    if (c->op == STORE_EV_PUT || c->op == STORE_EV_DELETE)
+        o->span.content = c->rev;
+    if (goes_on)
+        o->session = c->session;
+    else if (c->op == STORE_EV_PUT || c->op == STORE_EV_DELETE || c->op == STORE_WRITER_DONE)
+        end_open(w, o, c->rev);
+}
+
+void writing_follow(struct writing *w, const struct store_change *changes, size_t n)
+{
+    pthread_mutex_lock(&w->lock);
+    for (size_t i = 0; i < n; i++)
+        follow(w, &changes[i]);
+    pthread_mutex_unlock(&w->lock);
+}
+
+/* ---- Questions ---- */
+
+static struct replica_version version_in(const struct past_writers *p, int64_t rev)
+{
+    for (size_t i = p ? p->n : 0; i-- > 0;) {
+        const struct span *s = &p->spans[i];
+
+        if (rev >= s->first && rev < s->content)
+            return (struct replica_version){.unfinished_ns = s->began_ns};
+        if (rev >= s->first)
+            return (struct replica_version){.was_finished_later =
+                                                rev <= s->done && s->last < s->done};
+    }
+    return (struct replica_version){0};
+}
+
+struct replica_version replica_version_of(struct replica *r, uint64_t ino, int64_t rev)
+{
+    struct writing *w = &r->applier.writing;
+    struct replica_version version = {0};
+    const struct open_writer *o;
+    const struct past_writers *p;
+
+    pthread_mutex_lock(&w->lock);
+    o = find_open(w, ino);
+    if (o && rev >= o->span.first) {
+        version.unfinished_ns = o->span.began_ns;
+    } else {
+        HASH_FIND(hh, w->past, &ino, sizeof ino, p);
+        version = version_in(p, rev);
+    }
+    pthread_mutex_unlock(&w->lock);
+    return version;
+}
+
+/* ---- Life ---- */
+
+void writing_init(struct writing *w)
+{
+    *w = (struct writing){0};
+    pthread_mutex_init(&w->lock, NULL);
+}
+
+void writing_forget(struct writing *w)
+{
+    pthread_mutex_lock(&w->lock);
+    while (w->open)
+        drop_open(w, w->open);
+    while (w->past)
+        drop_past(w, w->past);
+    pthread_mutex_unlock(&w->lock);
+}
+
+void writing_fini(struct writing *w)
+{
+    writing_forget(w);
+    pthread_mutex_destroy(&w->lock);
+}
+
+/* A line has the position, the inode, the session, and three revisions of the span. */
+void writing_save(struct writing *w, const char *dir, uint64_t applied)
+{
+    struct buf text = {0}, why = {0};
+    int err = 0;
+
+    for (const struct open_writer *o = w->open; !err && o; o = o->hh.next)
+        err = buf_printf(
+            &text, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRId64 " %" PRId64 " %" PRId64 "\n",
+            applied, o->ino, o->session, o->span.first, o->span.content, o->span.last);
+    if (!err && text.len)
+        err = dir_write_file(dir, WRITERS_FILE, text.data, text.len, &why);
+    if (err)
+        log_warn("replica",
+                 "watchers will take the files that are being written for finished: %s; check the "
+                 "disk of the data directory",
+                 why.len ? buf_cstr(&why) : qfs_strerror(err));
+    buf_fini(&why);
+    buf_fini(&text);
+}
+
+void writing_load(struct writing *w, const char *dir, uint64_t applied)
+{
+    struct buf text = {0};
+    const int err = dir_read_file(dir, WRITERS_FILE, (size_t)OPEN_MAX * LINE_BYTES_MAX, &text);
+    char *p = !err && *buf_cstr(&text) ? (char *)text.data : NULL;
+
+    pthread_mutex_lock(&w->lock);
+    while (p && strtoull(p, &p, 10) == applied && *p == ' ') {
+        const uint64_t ino = strtoull(p, &p, 10), session = strtoull(p, &p, 10);
+        const int64_t first = strtoll(p, &p, 10);
+        struct open_writer *o = find_open(w, ino) ? NULL : add_open(w, ino, first);
+
+        if (!o)
+            break;
+        o->session = session;
+        o->span.content = strtoll(p, &p, 10);
+        o->span.last = strtoll(p, &p, 10);
+    }
+    pthread_mutex_unlock(&w->lock);
+    if (err != QE_NOENT)
+        dir_remove_file(dir, WRITERS_FILE);
+    buf_fini(&text);
+}
