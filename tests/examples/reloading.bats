@@ -110,6 +110,14 @@ every_way_of_watching() { # HALF REST
     becomes events "delete $T/d/tmp put $T/d/other put $T/d/f" eval "cut -d ' ' -f 2- mount.each.out | xargs"
 }
 
+@test "a follower with a delay does not report an unfinished change as taken" {
+    echo 1 >"$D/other"
+    each_way by WAY follow follow d WAY.copy --delay 1h
+    each_way wait_until 60 test -e WAY.copy/other
+    begin_writing "$D/f" half +rest
+    becomes "the followers that wait" 3 eval "grep -F '$T' '$M1/.quorum/followers' | grep -cw due"
+}
+
 @test "watch --since gets a file that was held back at that revision" {
     local rev way
     begin_writing "$D/f" all ''

@@ -34,8 +34,7 @@ static int find_unfinished(struct follower *f, int64_t rev, const struct path_li
         client_memory(path_listing_put(
             &a->unfinished,
             &(struct path_entry){.path = e->path, .unfinished_ns = e->unfinished_ns}));
-        if (!f->c->option[CLIENT_TOKEN_FILE])
-            unfinished_add(&f->source->unfinished, e->path);
+        source_note_unfinished(f->source, e->path, e->unfinished_ns);
     }
     side_close(&asked);
     return error ? compare_unreadable(&a->k, &a->new, f->source->path, error) : 0;

@@ -4,11 +4,13 @@
 #define QFS_FS_CMD_FOLLOW_SOURCE_H
 
 #include <signal.h>
+#include <string.h>
 
 #include "fs/cmd/endpoint/compare.h"
 #include "fs/cmd/endpoint/unfinished.h"
 #include "fs/cmd/files/patch.h"
 #include "fs/cmd/files/reports.h"
+#include "fs/cmd/files/save.h"
 
 struct source_news {
     int64_t rev;     /* the last change of the path, or a later revision; 0: there is no news */
@@ -27,7 +29,7 @@ struct source {
     int64_t seen;                        /* all changes are known up to here */
     struct patch touched;                /* since the good copy */
     size_t n_touched;                    /* SOURCE_TOUCHED_MAX: all has to be compared */
-    struct unfinished unfinished;        /* on a mount: files whose writer's end is news */
+    struct unfinished unfinished;        /* files whose writer's end is news */
     int64_t retry_ns;                    /* the pause after a failure, before the next `begin` */
     const volatile sig_atomic_t *ending; /* not 0: a signal has asked for the end */
     int wake_fd;                         /* readable if that signal comes during `await` */
@@ -76,6 +78,17 @@ static inline void source_touch(struct source *s, const char *path, const char *
     if (!source_compares_all(s) && ++s->n_touched < SOURCE_TOUCHED_MAX)
         patch_touch(&s->touched,
                     &(struct event){.what = "put", .path = path, .old_path = old_path});
+}
+
+/* `began_ns` counts for a file that is new here. */
+static inline void source_note_unfinished(struct source *s, const char *path, int64_t began_ns)
+{
+    struct path_entry *file = save_is_swap_file(path) && strcmp(path, s->path) != 0
+                                  ? NULL
+                                  : unfinished_add(&s->unfinished, path);
+
+    if (file && !file->unfinished_ns)
+        file->unfinished_ns = began_ns;
 }
 
 static inline void source_forget_touched(struct source *s, bool compares_all)
