@@ -96,7 +96,7 @@ busy_neighbour() {
 }
 
 @test "what is no longer complete is refused, and the message names the busy entry" {
-    local way said="\" up to revision * has been compacted, because \"$T/conf/deploy.log\" changes so often"
+    local way said="\" up to revision * has been compacted, because the versions of \"$T/conf/deploy.log\" are too many or too large"
     refuses() {
         run by "$way" "$@"
         # shellcheck disable=SC2053
