@@ -134,14 +134,14 @@ lags() {
     printf '#!/bin/sh\nexec unshare --pid --fork --kill-child "%s" "$@"\n' "$QUORUMFS" >"$program"
     chmod +x "$program"
     ASAN_OPTIONS+=:detect_leaks=0 # the leak check would look for its process under another number
-    allow_log 'a program that writes to the mount is in another pid namespace'
     mkdir "$M1/$T"
     for id in 2 3; do
         member_stop "$id"
         QUORUMFS=$program members_start "$id"
     done
     wait_all_serve
-    within 120 python3 "$BATS_TEST_DIRNAME/renames.py" "$(rounds_of 150 1000)" "$M2/$T" "$M3/$T"
+    within 120 python3 "$BATS_TEST_DIRNAME/renames.py" "$(rounds_of 150 1000)" \
+        "$M1/$T" "$M2/$T" "$M3/$T"
 }
 
 @test "a writer that has emptied the file learns that it was deleted, with a lock and without" {

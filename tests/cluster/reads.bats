@@ -338,7 +338,7 @@ at_once() {
     mkdir "$M1/$T"
     for reads in linearizable leased; do
         for id in 2 3; do member_stop $id && QUORUMFS_READS=$reads members_start $id; done
-        within 120 python3 "$BATS_TEST_DIRNAME/renames.py" "$(rounds_of 100 1000)" "$M2/$T" "$M3/$T"
+        within 120 python3 "$BATS_TEST_DIRNAME/renames.py" "$(rounds_of 100 1000)" "$M2/$T" "$M2/$T" "$M3/$T"
     done
     for id in 2 3; do usual $id; done
 }

@@ -1,10 +1,10 @@
-"""renames.py ROUNDS DIR1 DIR2: the same directory on two members. In each round both rename one file to the same name at the same moment; one of
-them has to find that it is gone. Status 1: both succeeded, or neither did."""
+"""renames.py ROUNDS DIR DIR1 DIR2: the same directory on members. In each round a file is made in DIR, and the two others rename it to the same
+name at the same moment; one of them has to find that it is gone. Status 1: both succeeded, or neither did."""
 import os
 import sys
 import threading
 
-rounds, dirs = int(sys.argv[1]), sys.argv[2:4]
+rounds, source, dirs = int(sys.argv[1]), sys.argv[2], sys.argv[3:5]
 wrong = 0
 
 
@@ -18,10 +18,8 @@ def move(directory, start, done):
 
 
 for n in range(rounds):
-    with open(dirs[0] + "/a", "w") as f:
+    with open(source + "/a", "w") as f:
         f.write(str(n))
-        f.flush()
-        os.fsync(f.fileno())  # the close of a caller that cannot be seen does not wait
     start, done = threading.Barrier(2), []
     threads = [threading.Thread(target=move, args=(d, start, done)) for d in dirs]
     for t in threads:

@@ -13,13 +13,13 @@ sendfile() { # sendfile ACTION AMOUNT
 }
 
 @test "busybox, Python, cp and nginx copy and serve no content that nobody wrote" {
-    needs_whole_sendfile
+    needs_calls
     sendfile check "$(rounds_of 320 40000)"
 }
 
 # bats test_tags=timed
 @test "so do libc++ and uWSGI, mostly: a table says how often each program fails" {
-    needs_whole_sendfile
+    needs_calls
     clang++ -std=c++20 -stdlib=libc++ -o "$QFS_ROOT/copy_file" "$QFS_LIB/../real/copy_file.cpp"
     sendfile table "${QFS_SECONDS:-10}"
 }

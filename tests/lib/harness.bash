@@ -163,10 +163,8 @@ needs_calls() {
     [[ ${QFS_TEST_FAILPOINTS:-} != *fs.call.fo* ]] || skip "the daemon cannot see system calls"
 }
 
-needs_whole_sendfile() { # the conditions of "sendfile and splice" in quorumfs-rare(7)
-    needs_calls
-    [ "$(readlink /proc/self/ns/pid)" = 'pid:[4026531836]' ] || skip "this is a container with pids of its own"
-}
+# A container has that. A mount that 0.11.0 makes there truncates in OPEN: see releases/kept.bats.
+has_own_pids() { [[ $(readlink /proc/self/ns/pid) != 'pid:[4026531836]' ]]; }
 
 needs_shared_mappings() { needs_linux 6.6 "shared mappings with direct I/O"; }
 
@@ -409,6 +407,7 @@ root_file() {
     DIR=$QFS_ROOT/data MNT=$QFS_ROOT/mnt PATH=$QFS_ROOT/bin:$PATH
     printf '%s\n' '^$' 'reads the old content of' >"$QFS_ROOT/allowed" # the second one is about a test's script, not the daemon
     allow_log 'gave up reading' # that is about a test's program, too
+    ! has_own_pids || allow_log 'an older release has made this mount, so sendfile'
     allow_log 'commit: writes to .* are dropped' # tests kill writers, and check the errors of calls
     # A sanitizer's report is a file, so that it is found whoever made it.
     # In the preset asan, undefined behaviour is an illegal instruction.

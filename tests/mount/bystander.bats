@@ -73,7 +73,7 @@ copies_beside_appender() { # copies_beside_appender COMMAND...
 # bats test_tags=long
 @test "nginx and tar beside a running appender are right" {
     local rounds first
-    needs_whole_sendfile
+    needs_calls
     rounds=$(rounds_of 20 200)
     echo line >f
     map_once f

@@ -9,13 +9,13 @@ teardown() { leave_test; }
 senders() { within 60 python3 "$BATS_TEST_DIRNAME/senders.py" "$@"; }
 
 @test "copiers and servers get one version, whatever a writer does after their open" {
-    needs_whole_sendfile
+    needs_calls
     no_timed_commits
     senders disturb f by_sendfile by_splice by_server
 }
 
 @test "copiers do so also if Yama hides their calls, and servers still get the file" {
-    needs_whole_sendfile
+    needs_calls
     needs_failpoints
     no_timed_commits
     daemon_stop
@@ -30,12 +30,12 @@ senders() { within 60 python3 "$BATS_TEST_DIRNAME/senders.py" "$@"; }
 at_rest() { within 600 python3 "$BATS_TEST_DIRNAME/at_rest.py" "$MNT" "${T#"$MNT/"}"; }
 
 @test "no call fails on a file at rest, in the tree and in the views, whatever came before" {
-    needs_whole_sendfile
+    needs_calls
     at_rest
 }
 
 @test "nor does one that Yama hides" {
-    needs_whole_sendfile
+    needs_calls
     needs_failpoints
     daemon_stop
     QUORUMFS_FAILPOINTS=fs.call.forbidden=error daemon_start
@@ -78,7 +78,7 @@ END
 }
 
 @test "a program that gives up beside a writer is named once, and one that goes on is not" {
-    needs_whole_sendfile
+    needs_calls
     linux_is_at_least 6.5 || skip "this kernel splices by plain reads"
     ! linux_is_at_least 7.4 || skip "this kernel splices by plain reads"
     put f value
@@ -98,7 +98,7 @@ os.sendfile(os.pipe()[1], os.open("f", os.O_RDONLY), None, 99)'
 
 @test "a page in a socket keeps its bytes when the file becomes shorter" {
     local file
-    needs_whole_sendfile
+    needs_calls
     for file in f "$MNT/.quorum/local/${T#"$MNT/"}/f"; do
         put f 'a long content'
         within 60 python3 - "$file" <<'END'
@@ -113,7 +113,7 @@ END
 }
 
 @test "a descriptor that has been idle since an older version gets no page of a newer one" {
-    needs_whole_sendfile
+    needs_calls
     within 60 python3 - f "$MNT/.quorum/local/${T#"$MNT/"}/f" <<'END'
 import ctypes, os, socket, subprocess, sys, time
 near, far = socket.socketpair()
@@ -137,7 +137,7 @@ END
 }
 
 @test "a sendfile that a full socket has stopped goes on with its version after a stat" {
-    needs_whole_sendfile
+    needs_calls
     needs_linux 6.5 "request by which a sendfile shows itself"
     within 60 python3 - <<'END'
 import os, socket, subprocess

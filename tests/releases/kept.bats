@@ -41,7 +41,8 @@ reads_on() {
 }
 
 @test "0.11.0 keeps a mount that this program has made" {
-    needs_whole_sendfile
+    needs_calls
+    ! has_own_pids || skip "this is a container with pids of its own"
     daemon_stop
     daemon_start
     python3 "$BATS_TEST_DIRNAME/../mount/senders.py" disturb "$T/f" by_sendfile
@@ -54,7 +55,7 @@ reads_on() {
 
 # A mount of 0.10.0 can outlive two upgrades. The failpoint notes the options of such a one.
 @test "a mount that truncates in OPEN is kept, and the log asks for a new one" {
-    needs_whole_sendfile
+    needs_calls
     needs_failpoints
     daemon_stop
     QUORUMFS_FAILPOINTS=fs.mount.old=error daemon_start

@@ -10,7 +10,6 @@ import shlex
 import shutil
 import statistics
 import sys
-import time
 from pathlib import Path
 
 from container import EXAMPLES
@@ -52,13 +51,9 @@ def install(machine: Machine) -> None:
 
 def commit_ms(machine: Machine) -> float:
     """The median time of a commit, without that of starting a program."""
-    file = Path("/proc", str(machine.pid), "root", "mnt/q/measured")
-    times = []
-    for number in range(9):
-        begun = time.monotonic()
-        file.write_text(str(number))
-        times.append(1000 * (time.monotonic() - begun))
-    return statistics.median(times)
+    script = "for n in {0..9}; do echo $EPOCHREALTIME; echo $n >/mnt/q/measured; done"
+    times = map(float, machine.run(f"bash -ec {shlex.quote(script)}").split())
+    return 1000 * statistics.median(end - begun for begun, end in itertools.pairwise(times))
 
 
 def in_own_session(command: str) -> str:

@@ -12,7 +12,6 @@
 
 #include "fs/mount/fs.h"
 
-void control_warn(struct fs *fs); /* hands the warnings of this mount to the member, which tells the others */
 void control_serve_metrics(struct fs *fs); /* gives the door the series of the mount, before it starts */
 int control_start(struct fs *fs); /* before the member starts: makes fs->control. 0 or QE_NOMEM */
 void control_begin(struct fs *fs); /* on the FUSE loop, before its first request */

@@ -1,21 +1,12 @@
 /* What the mount hands to fs/service. */
 #include <stdatomic.h>
 
-#include "fs/mount/commit/unseen.h"
 #include "fs/mount/locks/client.h"
 #include "fs/mount/control/tree.h"
 #include "fs/mount/wait/work.h"
 
-void control_warn(struct fs *fs)
-{
-    for (unsigned why = 0; why < UNSEEN_N; why++)
-        if (fs->unseen[why])
-            replica_warn(fs->replica, why, unseen_warning(why));
-}
-
 void control__describe(struct fs *fs, struct control_facts *out)
 {
-    control_warn(fs);
     out->failed_commits = atomic_load(&fs->failed_commits);
     out->old_reads = atomic_load(&fs->old_reads);
     out->dropped_writes = atomic_load(&fs->dropped_writes);

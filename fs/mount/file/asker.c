@@ -25,12 +25,6 @@ static bool has_written(const struct handle *h)
     return draft_is_pending(&h->draft) && !h->released;
 }
 
-/* All callers of other pid namespaces have the number 0, and count as one process. */
-static bool is_of_process(const struct handle *h, pid_t tid)
-{
-    return tid > 0 ? proc_is_in(tid, h->tgid) : h->tgid == tid;
-}
-
 bool asker_matters(const struct inode *in, pid_t tid)
 {
     for (const struct handle *h = in ? handle_first(in) : NULL; h; h = handle_next(h)) {
@@ -68,7 +62,7 @@ static struct opened opened_by(struct inode *in, pid_t tid)
     struct opened o = {0};
 
     for (struct handle *h = in->handles; h; h = h->next) {
-        if (!is_of_process(h, tid))
+        if (!proc_is_in(tid, h->tgid))
             continue;
         if (has_written(h) && (!o.writer || h->tid == tid))
             o.writer = h;
@@ -86,7 +80,7 @@ static bool offer_edits(struct inode *in, pid_t tid, const struct opened *o,
                         const struct handle *writer)
 {
     for (struct handle *h = in->handles; h; h = h->next) {
-        const bool meant = o->thread_reads ? h->tid == tid : is_of_process(h, tid);
+        const bool meant = o->thread_reads ? h->tid == tid : proc_is_in(tid, h->tgid);
 
         if (meant && handle_is_clean_reader(h) && !h->cursor.in_middle &&
             (writer->draft.in_flight || cursor_offer_edits(h, tid, writer)))
@@ -119,9 +113,8 @@ struct handle *asker_writer(struct inode *in, struct asker who)
     if (who.fd != PROC_BY_UNKNOWN)
         return proc_can_write(who.tid, who.fd) ? writer : NULL;
     if (!o.writer)
-        return who.tid <= 0 || who.may_walk || o.reads || may_inherit_reader(in, writer) ? NULL
-                                                                                         : writer;
-    if (who.tid <= 0 || (o.thread_reads && writer->tid != who.tid))
+        return who.may_walk || o.reads || may_inherit_reader(in, writer) ? NULL : writer;
+    if (o.thread_reads && writer->tid != who.tid)
         return NULL;
     return offer_edits(in, who.tid, &o, writer) ? writer : NULL;
 }

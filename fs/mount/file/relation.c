@@ -48,7 +48,7 @@ enum relation relation_of(const struct call *c, const struct handle *other)
 void relation_opened(struct handle *h, pid_t tid)
 {
     for (struct handle *o = h->own_trunc ? handle_first(h->in) : NULL; o; o = handle_next(o)) {
-        if (o == h || !o->own_trunc || o->released || h->tgid <= 0 || o->tgid != h->tgid)
+        if (o == h || !o->own_trunc || o->released || o->tgid != h->tgid)
             continue;
         if (!h->apart && tid == h->tgid && !proc_has_threads(tid))
             return;

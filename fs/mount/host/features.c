@@ -15,8 +15,7 @@
 /* Kernels with an older protocol splice by plain reads, and so do some with a newer one. This only
  * chooses a warning. No answer may depend on a version, since vendors port single changes back. */
 enum { MINOR_SPLICES_PAGES = 39 /* Linux 6.6 */ };
-enum { FIRST_WARNING = 2 }; /* control/status.c sets the warnings before it */
-static_assert(FIRST_WARNING + LACKS_N == REPLICA_OWNER_WARNINGS, "each lack has its warning");
+static_assert((int)LACKS_N == REPLICA_OWNER_WARNINGS, "each lack has its warning");
 
 void features_lack(struct fs *fs, enum lack lack)
 {
@@ -37,12 +36,12 @@ void features_lack(struct fs *fs, enum lack lack)
     if (!(fs->features.lacks >> lack & 1))
         log_warn("kernel", "%s", sentences[lack]);
     fs->features.lacks |= 1U << lack;
-    replica_warn(fs->replica, FIRST_WARNING + lack, sentences[lack]);
+    replica_warn(fs->replica, lack, sentences[lack]);
 }
 
 void features_lack_ends(struct fs *fs, enum lack lack)
 {
-    replica_warn(fs->replica, FIRST_WARNING + lack, NULL);
+    replica_warn(fs->replica, lack, NULL);
 }
 
 /* The replayer sets times by a descriptor, and needs the ids of mounts if openat2 is missing. */

@@ -235,7 +235,7 @@ bool proc_was_killed(pid_t tid)
     exit_code = last ? atol(last) : 0;
     if (!(flags & FLAG_EXITING) && !(flags & FLAG_SIGNALED))
         return false;
-    if (exit_code != 0 || geteuid() == 0)
+    if (exit_code != 0 || proc_try_trace(tid) != EACCES)
         return (exit_code & SIGNAL_MASK) != 0;
     return (flags & FLAG_SIGNALED) && n_threads == 1;
 }

@@ -32,6 +32,7 @@ pid_t __wrap_proc_session(pid_t tid);
 pid_t __wrap_proc_tgid(pid_t tid);
 bool __wrap_proc_is_in(pid_t tid, pid_t tgid);
 bool __wrap_proc_has_threads(pid_t tid);
+int __wrap_unseen_admit_writer(struct fs *f, const struct fuse_ctx *ctx);
 bool __wrap_proc_descends(pid_t tid, pid_t tgid);
 void __wrap_flock_fence(const struct handle *h, struct store_op *op);
 
@@ -131,6 +132,11 @@ pid_t __wrap_proc_tgid(pid_t tid)
 bool __wrap_proc_is_in(pid_t tid, pid_t tgid)
 {
     return __wrap_proc_tgid(tid) == tgid;
+}
+
+int __wrap_unseen_admit_writer(struct fs *, const struct fuse_ctx *)
+{
+    return 0;
 }
 
 bool __wrap_proc_has_threads(pid_t tid)
