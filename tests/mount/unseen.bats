@@ -194,6 +194,14 @@ child.communicate()'
     same "before and after the close" "$output" $'old\nnew'
 }
 
+@test "while it has the file open, the end of a child that has written commits nothing" {
+    hides_after_open '
+subprocess.run(["sh", "-c", "echo more"], stdout=fd)
+print(subprocess.getoutput("orphan cat f"))'
+    same "after the child" "$output" old
+    holds f 'new\nmore\n'
+}
+
 @test "if it is killed, its half is not published" {
     hides_after_open 'os.kill(os.getpid(), 9)'
     same status "$status" 137
