@@ -183,7 +183,7 @@ removed() {
 removed_unseen() {
     with_original
     rm "$tree/alice"
-    quorumfs rollback "$tree" "${remote[@]}"
+    quorumfs rollback "$tree" head-1 "${remote[@]}"
     echo 2 >"$tree/key" && once
     quorumfs rollback "$tree" "$(($(<"$M1/.quorum/revision") - 2))" "${remote[@]}"
     once

@@ -182,7 +182,7 @@ is_cut() {
     mv "$D/conf/deploy.log" "$D/busy"
     traffic appends busy
     wait_until 60 has_lost "$T/conf/deploy.log" "$first"
-    ends_with 1 "because \"$T/busy/deploy.log\" changes" by mount log "$T/conf" --since "$first"
+    ends_with 1 "because the versions of \"$T/busy/deploy.log\" are" by mount log "$T/conf" --since "$first"
 }
 
 @test "log and diff say that a deleted path may be forgotten" {

@@ -28,7 +28,7 @@ struct daemon {
 extern const struct tenant daemon_tenant;
 
 struct daemon *daemon_on(const struct member *m); /* NULL: none reads requests */
-/* Serves one request as mount.c does, by calling serve(fs, arg). */
+/* Serves one request as serve.c does, by calling serve(fs, arg). */
 void daemon_serve(struct daemon *d, void (*serve)(struct fs *fs, void *arg), void *arg);
 void daemon_wake(struct member *m);
 void daemon_restart(struct daemon *d); /* SIGHUP */
