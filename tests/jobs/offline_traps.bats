@@ -161,6 +161,17 @@ can_be_killed() {
     fails_with 'bad name' within 30 "$QUORUMFS" lock "$N.file" -- true # its hints look at the path
 }
 
+@test "a signal that dumps core ends a wait too" {
+    local signal
+    start_cut_off
+    ulimit -c 0
+    for signal in QUIT ABRT; do
+        begin env --default-signal=QUIT cat "$N.file"
+        kill -"$signal" "${PIDS[-1]}"
+        wait_until 60 has_ended "${PIDS[-1]}"
+    done
+}
+
 @test "an alarm ends a wait, and the signals of a reload, a child, a window and Go do not" {
     local signal
     start_cut_off

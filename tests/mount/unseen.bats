@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Programs that the daemon cannot see may do all but open a file of the tree for writing.
+# Programs that the daemon cannot see may do all but remove a file of the tree, or open one for writing.
 load ../lib/harness
 
 setup() {
@@ -11,6 +11,8 @@ setup() {
 
 teardown() {
     local rc=0
+    rm -f "$QFS_ROOT/outage"
+    [ ! -e "$T" ] || within 60 "$QUORUMFS" rm -r "$T" >/dev/null || rc=1
     leave_test || rc=1
     daemon_stop || rc=1
     umount -l "$QFS_ROOT"
@@ -42,6 +44,9 @@ is_refused() {
     for script in 'echo new >f' 'echo new >>f' ': <>f' 'echo new >g' 'set -C; echo new >g'; do
         fails_with 'not permitted' "$@" sh -c "$script"
     done
+    echo new | install -m 666 /dev/stdin "$S/f"
+    fails_with 'not permitted' "$@" mv "$S/f" f
+    fails_with 'not permitted' "$@" cp -f "$S/f" f
     holds f 'old\n'
     absent g
     same revision "$(rev)" "$before"
@@ -95,7 +100,7 @@ is_refused() {
     "$QUORUMFS" status "$MNT"
 }
 
-@test "programs outside read, map, run, lock, rename and remove files" {
+@test "programs outside read, map, run, lock and rename files" {
     start_in_container
     inside cp "$(command -v dash)" program
     same "the program" "$(./program -c 'echo runs')" runs
@@ -112,7 +117,27 @@ END
     mv f d/g
     cp d/g "$S/copy"
     holds "$S/copy" 'new\n'
-    rm -r d
+    "$QUORUMFS" rm -r d
+}
+
+@test "the main program of a container waits for a majority like any other" {
+    needs_failpoints
+    allow_log majority
+    mkfifo "$QFS_ROOT/go"
+    cat >"$QFS_ROOT/entrypoint" <<END
+"\$@" &
+read -r file <"$QFS_ROOT/go"
+test -f "\$file"
+echo \$? >"$QFS_ROOT/found"
+wait \$!
+END
+    QUORUMFS_FAILPOINTS=fs.shared=error,fs.barrier.fail=while:$QFS_ROOT/outage QUORUMFS_TIMEOUT=1s \
+        start_by unshare --pid --fork --kill-child --mount-proc --propagation unchanged bash "$QFS_ROOT/entrypoint"
+    touch "$QFS_ROOT/outage"
+    echo "$T/f" >"$QFS_ROOT/go"
+    wait_until 30 grep 'programs wait' "$MNT.log"
+    rm "$QFS_ROOT/outage"
+    becomes 'what process 1 has found' 0 cat "$QFS_ROOT/found"
 }
 
 @test "commands and control files work from outside" {

@@ -6,7 +6,7 @@
 
 #include "fs/mount/fs.h"
 
-/* Whether the caller of an OPEN or CREATE may become a writer. 0, or QE_PERM with the remedy in the
+/* Whether the caller of an OPEN, CREATE or UNLINK may write. 0, or QE_PERM with the remedy in the
  * log. */
 int unseen_admit_writer(struct fs *fs, const struct fuse_ctx *ctx);
 
