@@ -27,6 +27,6 @@ for n in range(rounds):
     for t in threads:
         t.join()
     wrong += len(done) != 1
-    os.unlink(dirs[1] + "/b")
+    os.unlink(source + "/b")
 print(f"{wrong} of {rounds} rounds went wrong")
 sys.exit(wrong > 0)
