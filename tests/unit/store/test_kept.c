@@ -533,6 +533,22 @@ static void the_check_finds_damage_in_the_kept_history(void **state)
     assert_found("UPDATE ver SET value = x'74726166666978' WHERE seq >> 20 = 4", "wrong checksum");
 }
 
+/* The log reads its events in one transaction, and their writers in the next. */
+static void asking_for_the_writer_of_a_forgotten_change_finds_no_damage(void **state)
+{
+    struct kit *k = *state;
+    const uint64_t ino = rewrite(k, ROOT, "busy", 2);
+    const int64_t put = head(k);
+    struct store_writer writer;
+
+    OK(kit_chmod(k, ino, 0600));
+    rewrite(k, ROOT, "busy", MANY);
+    settle(k);
+    assert_int_equal(store_actor(k->r, put, 0, STORE_EV_PUT, &writer), QE_STALE);
+    assert_int_equal(store_actor(k->r, put + 1, 0, STORE_EV_ATTRIB, &writer), QE_STALE);
+    assert_int_equal(store_damage(k->s), STORE_SOUND);
+}
+
 /* ---- Times ---- */
 
 static int64_t revision_at(struct kit *k, int64_t time_ns)
@@ -719,6 +735,7 @@ int main(void)
         KIT_TEST(a_disk_that_fills_shrinks_the_budget),
         KIT_TEST(names_that_come_and_go_leave_nothing_behind),
         KIT_TEST(each_step_of_forgetting_changes_few_rows),
+        KIT_TEST(asking_for_the_writer_of_a_forgotten_change_finds_no_damage),
         KIT_TEST(a_busy_file_does_not_seem_missing_at_a_time_when_it_was_there),
         KIT_TEST(a_writer_with_a_wrong_clock_misdates_nothing),
         KIT_TEST(the_time_in_the_log_names_its_revision),
