@@ -133,6 +133,7 @@ wait \$!
 END
     QUORUMFS_FAILPOINTS=fs.shared=error,fs.barrier.fail=while:$QFS_ROOT/outage QUORUMFS_TIMEOUT=1s \
         start_by unshare --pid --fork --kill-child --mount-proc --propagation unchanged bash "$QFS_ROOT/entrypoint"
+    cd / # or this shell would wait too
     touch "$QFS_ROOT/outage"
     echo "$T/f" >"$QFS_ROOT/go"
     wait_until 30 grep 'programs wait' "$MNT.log"
