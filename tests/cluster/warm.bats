@@ -54,7 +54,7 @@ throttle() {
     python -m reads "$M2" "$M1" "$T.2" 20
     mkdir "$M1/$T.3"
     python -m whole "$M1/$T.3" "$M2/$T.3" 400
-    python -m renames 300 "$M2/$T.3" "$M3/$T.3"
+    python -m renames 300 "$M2/$T.3" "$M2/$T.3" "$M3/$T.3"
 }
 
 # bats test_tags=slow
