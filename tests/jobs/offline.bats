@@ -185,7 +185,7 @@ said_offline() { [ "$(grep -c 'has lost the majority' "$M1.log")" -gt "$1" ]; }
     before=$(grep -c 'has lost the majority' "$M1.log") || true
     QUORUMFS_FAILPOINTS=fs.mount.as_user=error QUORUMFS_TIMEOUT=1s QUORUMFS_CLOSE_TIMEOUT=10m on 1 daemon_launch
     wait_until 60 said_offline "$before"
-    dd if="$M1/missing" iflag=nofollow 2>"$S/out" 3>&- &
+    python3 -c 'import os, sys; os.open(sys.argv[1], os.O_NOFOLLOW)' "$M1/missing" 2>"$S/out" 3>&- &
     reader=$!
     wait_until 30 grep -q fuse_lookup "/proc/$reader/stack"
     flock -n "$M1/lock" true 3>&- &
