@@ -57,6 +57,26 @@ metric() { sed -n "s/^quorumfs_$1 //p" "$MNT/.quorum/metrics"; }
     same barriers "$(metric barriers_total)" "$before"
 }
 
+@test "barriers that fail at once are asked for 50 times a second at most while a read waits" {
+    local before began count reader
+    allow_log majority
+    put "$T/f" 'v\n'
+    daemon_stop
+    QUORUMFS_OFFLINE_READS=wait daemon_start
+    began=${EPOCHREALTIME/./} before=$(metric barriers_total)
+    on barrier.fail
+    cat "$T/f" >"$S/read" 3>&- &
+    reader=$!
+    wait_until 30 eval "((\$(metric barriers_total) > $before + 20))"
+    count=$(($(metric barriers_total) - before))
+    ((count <= 10 + (${EPOCHREALTIME/./} - began) / 20000)) || fail "$count barriers"
+    off barrier.fail
+    wait "$reader"
+    holds "$S/read" 'v\n'
+    daemon_stop
+    daemon_start
+}
+
 # ---- Names that change ------------------------------------------------------------------------------------------------------------
 
 # The kernel knows an earlier file as b, so it asks twice for that name. It would take the rename for one between two names of one file.
