@@ -128,8 +128,77 @@ assert os.stat(sys.argv[1]).st_size == size' "$F"
     A fails ETIMEDOUT write 3 $'refused\n'
     A write 3 $'next\n'
     becomes log old,next lines_of "$F"
-    A close 3
+    A fails ETIMEDOUT close 3
     A fails ETIMEDOUT close 4
+}
+
+lose_lines() { # lose_lines ACTOR FD...
+    local fd before
+    needs_failpoints
+    allow_log 'commit of .* failed'
+    before=$(failed_commits) || true
+    touch "$QFS_ROOT/fail"
+    for fd in "${@:2}"; do "$1" write "$fd" $'lost\n'; done
+    becomes 'failed commits' $((before + $# - 1)) failed_commits
+    rm "$QFS_ROOT/fail"
+}
+
+@test "one fsync fails for lost lines, whatever a write has said, and then all works again" {
+    local fd
+    for fd in 3 4 5; do
+        echo old >"$T/$fd"
+        A open $fd "$T/$fd" wa
+    done
+    lose_lines A 3 4 5
+    A fails ETIMEDOUT fsync 3
+    for fd in 4 5; do A fails ETIMEDOUT write $fd $'refused\n'; done
+    for fd in 3 4 5; do A write $fd $'next\n'; done
+    A fails ETIMEDOUT fsync 4
+    A open 6 "$T/5" r
+    A fails ETIMEDOUT fsync 6
+    for fd in 3 4 5; do
+        A fsync $fd
+        A fsync $fd
+        A close $fd
+        holds "$T/$fd" 'old\nnext\n'
+    done
+}
+
+@test "the closes of the writer and the opener fail for lost lines, also after a restart, and commit" {
+    A open 3 "$F" wa
+    actor_fork A B
+    lose_lines B 3
+    B fails ETIMEDOUT write 3 $'refused\n'
+    restart HUP
+    no_timed_commits
+    A child close 3
+    B fails ETIMEDOUT close 3
+    A write 3 $'next\n'
+    A fails ETIMEDOUT close 3
+    holds "$F" 'old\nnext\n'
+}
+
+@test "a timed commit outlasts close-timeout, but a close behind it does not" {
+    needs_failpoints
+    allow_log 'commit of .* failed'
+    echo old >"$T/clock"
+    restart HUP --timeout 1s
+    A open 3 "$F" wa
+    A open 4 "$T/clock" w
+    A write 4 new
+    touch "$QFS_ROOT/commits"
+    A write 3 $'one\n'
+    becomes 'files with uncommitted writes' 1 dirty_files_here
+    A write 3 $'two\n'
+    A fails ETIMEDOUT close 4
+    rm "$QFS_ROOT/commits"
+    becomes log old,one,two lines_of "$F"
+    touch "$QFS_ROOT/commits"
+    A write 3 $'three\n'
+    becomes 'files with uncommitted writes' 0 dirty_files_here
+    A fails ETIMEDOUT close 3
+    rm "$QFS_ROOT/commits"
+    restart HUP
 }
 
 @test "a stop commits the appends of open files, up to the last write that has succeeded" {

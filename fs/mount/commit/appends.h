@@ -3,7 +3,9 @@
  *
  * Nobody waits for its result, so a failure loses what was written. That is why it begins only
  * after a majority has answered a barrier. During an outage the appends stay in their draft, which
- * a restart hands over. FUSE loop only. */
+ * a restart hands over. A commit that the outage has caught cannot go back there, since it may have
+ * reached the leader. So it waits for its result, until a close has waited behind it for
+ * `close-timeout`. FUSE loop only. */
 #ifndef QFS_FS_APPENDS_H
 #define QFS_FS_APPENDS_H
 

@@ -53,6 +53,8 @@ struct rule rules_for(enum operation op, const struct call *c, const struct hand
 bool rules_before(enum operation op, const struct call *c);
 /* Whether rules_commit has work in another open file than the call's. */
 bool rules_commit_others(enum operation op, const struct call *c);
+/* Ends the gaps of the drafts that an fsync reports on. Returns the error of one of them, or 0. */
+int rules_take_gaps(const struct call *c);
 /* Commits all with THEN_REPORT. The process of the thread `told` hears of the result. Other writers
  * do not, so a failure stops their further writes. */
 void rules_commit(enum operation op, const struct call *c, pid_t told, commit_then_cb then,

@@ -24,6 +24,8 @@ void waiters_run(struct inode *in);
 /* Fails the calls that are overdue, and lets killed callers go. Returns in how many ms it wants to
  * be called again, or -1. */
 int waiters_tick(struct fs *fs);
+/* Whether a close has waited for `close-timeout` behind the commits of that file. */
+bool waiters_have_late_close(const struct inode *in);
 /* Whether a call other than a close has waited long enough for a commit: a command of its own would
  * have failed by now. */
 bool waiter_is_overdue(struct fs *fs, int64_t since_ns);

@@ -19,7 +19,7 @@ struct writer_record {
     /* As in struct handle. */
     int64_t opened_ns, told_end;
     bool own_trunc, apart, makes, flushed, left;
-    struct draft draft;          /* only what concerns the next commit */
+    struct draft draft;          /* only what concerns the next commit, and its gap */
     struct section_part section; /* only begun_ns and the lineage */
 
     struct creation creation; /* of a new file; else its parent is 0 */

@@ -11,7 +11,8 @@
  *                condition that its file is unchanged, and the store decides (commit/conflict.h).
  *
  * Both states end with the store's result, or after `timeout`. A close waits for `close-timeout`
- * instead, unless the daemon stops or its own job may have lost a lock (locks/job_search.h). */
+ * instead, unless the daemon stops or its own job may have lost a lock (locks/job_search.h).
+ * The commit of appends waits longer still: commit/appends.h. */
 #ifndef QFS_FS_COMMIT_WAIT_H
 #define QFS_FS_COMMIT_WAIT_H
 
