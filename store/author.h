@@ -14,13 +14,13 @@ struct store_reader;
 
 /* The order is stored, and is that of the columns of .quorum/log. A new name comes last. */
 enum store_author_name {
-    STORE_AUTHOR_HOST,         /* of the machine that sent the command; replica fills it in */
-    STORE_AUTHOR_ROLE,         /* of that machine, "member" or "reader"; replica fills it in */
-    STORE_AUTHOR_USER,         /* the name of the command's uid on that machine */
-    STORE_AUTHOR_LOGIN,        /* who had logged in, if that is another user, as with sudo */
-    STORE_AUTHOR_ETCD_USER,    /* the name under which a client of etcd's API is logged in */
-    STORE_AUTHOR_ETCD_ADDRESS, /* where that client called from */
-    STORE_AUTHOR_MESSAGE,      /* why the change was made */
+    STORE_AUTHOR_HOST,      /* of the machine that sent the command; replica fills it in */
+    STORE_AUTHOR_ROLE,      /* of that machine, "member" or "reader"; replica fills it in */
+    STORE_AUTHOR_USER,      /* the name of the command's uid on that machine */
+    STORE_AUTHOR_LOGIN,     /* who had logged in, if that is another user, as with sudo */
+    STORE_AUTHOR_ETCD_USER, /* the name under which a client of etcd's API is logged in */
+    STORE_AUTHOR_ADDRESS,   /* where that client, or an access token, called from */
+    STORE_AUTHOR_MESSAGE,   /* why the change was made */
     STORE_AUTHOR_NAMES
 };
 

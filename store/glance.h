@@ -21,6 +21,8 @@ struct store_glance {
     int64_t keys;                        /* 1: etcd's keys are on */
     int64_t n_readers;                   /* rows of the fleet */
     int64_t written;                     /* from level 7 on: store_allowance */
+    int64_t backup_ns;                   /* the time of the last backup in admin_log.h; 0: none */
+    int64_t restore_ns, restore_rev;     /* of the restore that has made this cluster; else 0 */
     int64_t has_sums;                    /* 1: the pages of the database have checksums */
 };
 void store_glance(const struct store *s, struct store_glance *out);

@@ -20,7 +20,10 @@
 /* A read-only mount allows no write(2). There this ioctl(2) sends the next `len` bytes of a call,
  * and the call may change nothing. */
 #define SERVED_IOCTL_SEND(len) _IOC(_IOC_WRITE, 'Q', 1, len)
-#define SERVED_TTL_LEASE "ttl-" /* how the leases of `put --ttl` begin */
+#define SERVED_TTL_LEASE "ttl-"                            /* how the leases of `put --ttl` begin */
+#define SERVED_UNUSED_SINCE_RESTORE "unused-since-restore" /* a field of the file `parts` */
+#define SERVED_TOKEN_STATUS \
+    "token-status" /* a file that only tokens have: request/token_status.c */
 /* The limits are TXN_OPS_MAX and TXN_BYTES_MAX. */
 #define SERVED_TOO_LARGE \
     "a transaction may have at most 16384 changes and 64 MiB: do it in parts, such as one " \

@@ -27,7 +27,7 @@ void share_describe(struct replica_request *req, const struct store_command *cmd
     if (how->weight == 0)
         return;
     req->priv.command.user =
-        mix(mix(cmd->uid, names[STORE_AUTHOR_ETCD_USER]), names[STORE_AUTHOR_ETCD_ADDRESS]);
+        mix(mix(cmd->uid, names[STORE_AUTHOR_ETCD_USER]), names[STORE_AUTHOR_ADDRESS]);
     if (cmd->n_ops && op->kind == STORE_OP_COMMIT)
         req->priv.command.file = op->ino ? op->ino : name_key(op->parent, op->name);
 }

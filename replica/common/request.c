@@ -2,6 +2,7 @@
 #include "replica/common/request.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <utlist.h>
@@ -19,6 +20,21 @@ void request_begin(struct replica_request *req, int timeout_ms)
 bool request_is_late(const struct replica_request *req, int64_t now_ns)
 {
     return req->priv.deadline_ns != 0 && req->priv.deadline_ns <= now_ns;
+}
+
+struct replica_asker request_asker(const struct store_author *by)
+{
+    const char *user = by ? by->name[STORE_AUTHOR_USER] : NULL, *login = by ? by->name[STORE_AUTHOR_LOGIN] : NULL;
+    struct replica_asker asker;
+
+    snprintf(asker.user, sizeof asker.user, "%s", user ? user : "");
+    snprintf(asker.login, sizeof asker.login, "%s", login ? login : "");
+    return asker;
+}
+
+struct store_author request_author(const struct replica_asker *asker)
+{
+    return (struct store_author){.name = {[STORE_AUTHOR_USER] = asker->user, [STORE_AUTHOR_LOGIN] = asker->login}};
 }
 
 void request_push(struct request_list *l, struct replica_request *req)

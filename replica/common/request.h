@@ -16,6 +16,9 @@ struct request_list { /* in order; {0} is empty. A copy stands for the same list
 void request_begin(struct replica_request *req, int timeout_ms);
 bool request_is_late(const struct replica_request *req, int64_t now_ns);
 
+struct replica_asker request_asker(const struct store_author *by); /* `by` may be NULL; long names are cut */
+struct store_author request_author(const struct replica_asker *asker); /* it points into `asker` */
+
 void request_push(struct request_list *l, struct replica_request *req);   /* at the end */
 void request_push_front(struct request_list *l, struct replica_request *req);
 void request_unlink(struct request_list *l, struct replica_request *req); /* it must be in this list */

@@ -22,6 +22,7 @@ struct own_key {
     struct replica_request req; /* tells it, while `telling` */
     _Atomic bool telling;
     _Atomic unsigned n_wanted, n_tried; /* replacements; they differ while a new key is wanted */
+    struct replica_asker asker; /* of the last one; under replica.lock */
     int64_t told_ns;         /* when that was last tried */
     uint64_t known_index;    /* who has applied the log up to here knows the present key; 0: it is not in the table yet */
     _Atomic unsigned n_needed; /* the certificates of the chain that some member may still need */

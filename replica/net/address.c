@@ -138,6 +138,20 @@ void address_set_port(struct sockaddr_storage *sa, unsigned port)
         ((struct sockaddr_in *)sa)->sin_port = htons((in_port_t)port);
 }
 
+void address_of_peer(int fd, char out[ADDRESS_HOST_TEXT_SIZE])
+{
+    struct sockaddr_storage sa;
+    uint32_t ip4;
+
+    snprintf(out, ADDRESS_HOST_TEXT_SIZE, "?");
+    if (getpeername(fd, (struct sockaddr *)&sa, &(socklen_t){sizeof sa}))
+        return;
+    if (as_ip4((struct sockaddr *)&sa, &ip4))
+        uv_inet_ntop(AF_INET, &(uint32_t){htonl(ip4)}, out, ADDRESS_HOST_TEXT_SIZE);
+    else
+        uv_ip_name((struct sockaddr *)&sa, out, ADDRESS_HOST_TEXT_SIZE);
+}
+
 void address_text(const struct sockaddr *sa, char *out, size_t size)
 {
     char ip[INET6_ADDRSTRLEN] = "?";

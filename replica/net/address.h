@@ -33,6 +33,7 @@ bool address_error_is_local(int error); /* this errno of connect says that we ha
 void address_limit_packets(int fd, const struct sockaddr *sa);
 unsigned address_port(const struct sockaddr_storage *sa);
 void address_set_port(struct sockaddr_storage *sa, unsigned port);
+void address_of_peer(int fd, char out[ADDRESS_HOST_TEXT_SIZE]); /* the other side of a socket, in digits and without its port; or "?" */
 void address_text(const struct sockaddr *sa, char *out, size_t size); /* as it is parsed; IPv4 in IPv6 as IPv4 */
 
 #endif

@@ -49,6 +49,8 @@ struct change_goal { /* a request, at the leader */
     enum { GOAL_NEW, GOAL_WRITING, GOAL_WAITING, GOAL_ANSWERED } at; /* not looked at; the wish is being written; it has to come true; over */
     int err;                    /* GOAL_ANSWERED: the answer */
     int64_t deadline_ns;
+    struct replica_asker by;
+    char host[REPLICA_HOST_SIZE]; /* on which `by` has asked; "": this one, or it is not known */
 };
 
 struct change {

@@ -109,7 +109,7 @@ static void ask_leader(struct replica *r)
     if (r->id.is_reader || atomic_exchange(&r->level_wait.is_asking, true))
         return;
     r->level_wait.request = (struct replica_request){.data = &r->level_wait, .cb = answered_cb};
-    replica_change(r, &r->level_wait.request, REPLICA_CHANGE_LEVEL, 0, STORE_SERVED_LEVEL);
+    replica_change(r, &r->level_wait.request, REPLICA_CHANGE_LEVEL, 0, STORE_SERVED_LEVEL, NULL);
 }
 
 /* Returns 0 if the wait may go on, and else what level_wait returns. */

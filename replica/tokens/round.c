@@ -192,6 +192,14 @@ static void renew_members(struct token_server *ts)
     buf_fini(&members);
 }
 
+/* Followers that have found their way back to the old cluster would miss all that is new. */
+static void send_all_away(struct token_server *ts)
+{
+    for (struct connection *conn = ts->connections; conn; conn = conn->next)
+        if (conn->stage == CONNECTION_SERVED)
+            connection_end(ts, conn);
+}
+
 void token_server_round(struct token_server *ts)
 {
     const int64_t now_ns = clock_boottime_ns();
@@ -203,6 +211,8 @@ void token_server_round(struct token_server *ts)
     if (ts->n_connections == 0)
         return;
     views_forget(&ts->views, now_ns);
+    if (atomic_load(&ts->r->members.has_met_heir))
+        send_all_away(ts);
     if (is_barrier_overdue(ts, now_ns)) { /* the other connections hear nothing, and time out */
         end_waiting_followers(ts);
         return;

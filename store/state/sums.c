@@ -36,8 +36,10 @@ static int sum_settings(struct store *s, uint64_t *sum)
 {
     size_t n;
     const struct store_setting_def *defs = store_setting_defs(&n);
-    int err = 0;
+    uint64_t name;
+    int err = setting_hash_name(&s->conn, &name);
 
+    *sum += name;
     for (size_t i = 0; !err && i < n; i++) {
         struct buf value = {0};
 

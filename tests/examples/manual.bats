@@ -73,7 +73,8 @@ load ../lib/manual
     three_members
     at 3 ip address add 10.77.0.9/24 dev eth0
     types guide.md#see-the-state-of-the-cluster guide.md#change-a-setting guide.md#restart \
-        guide.md#move-the-leader guide.md#move-a-member production.md#monitor releases.md#upgrading
+        guide.md#move-the-leader guide.md#move-a-member production.md#monitor releases.md#upgrading \
+        production.md#see-who-administered-what production.md#name-the-cluster
     write_greeting moved
     reads_greeting 3 moved
 }
@@ -145,11 +146,10 @@ renumber() { # renumber OLD_NET NEW_NET
 # bats test_tags=slow
 @test "a file whose history is compacted comes back from a backup" {
     one_member
-    write_greeting hello
-    types 'host1# quorumfs backup backup.db' \
-        'host1# rm /mnt/q/greeting && echo later >/mnt/q/other && quorumfs compact head' \
+    types 'host1# quorumfs put /mnt/q/nginx/site.conf v && quorumfs backup backup.db' \
+        'host1# rm -r /mnt/q/nginx && echo later >/mnt/q/other && quorumfs compact head' \
         guide.md#get-single-files-from-a-backup
-    reads_greeting 1 hello
+    same "the file" "$(at 1 cat /mnt/q/nginx/site.conf)" v
     same "the newer file" "$(at 1 cat /mnt/q/other)" later
 }
 

@@ -13,6 +13,7 @@ commands=(3000 5000 5000 5000)
 if ((level >= 4)); then checks+=(check_keys) commands+=(3000); fi
 if ((level >= 5)); then checks+=(check_fleet) commands+=(5000); fi
 if ((level >= 8)); then checks+=(check_kept) commands+=(3000); fi
+if ((level >= 9)); then checks+=(check_wipes) commands+=(3000); fi
 
 mkdir "$tmp/source"
 (cd "$here/../.." && git archive "$commit") | tar x -C "$tmp/source"

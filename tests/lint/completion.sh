@@ -35,7 +35,7 @@ wanted=('announce backup check compact config control diff follow get help init 
     'join data --join-file cert' 'member add --read-only --reader --reads' 'stop --end-holders --keep-mount --mount' 'publish --undo cert'
     'init data --closed no yes' 'member remove rotate-key' 'member add --uses'
     'token revoke rotate' 'config set log-level debug' 'member add -o cert'
-    'config set closed election-timeout etcd-keys heartbeat level log-level max-value quota retain session-ttl')
+    'config set closed election-timeout etcd-keys heartbeat level log-level max-value name quota retain session-ttl')
 for i in "${!wanted[@]}"; do
     [ "${became[i]}" = "${wanted[i]}" ] || { echo "\"${lines[i]}\" becomes \"${became[i]}\" and not \"${wanted[i]}\""; bad=1; }
 done

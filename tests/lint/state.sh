@@ -36,6 +36,9 @@ fs/mount/inotify/replayer_root.c: static struct {
 fs/mount/inotify/replayer.c: static char message[REPLAYER_ORDER_MAX];
 a library is loaded for the whole process
 fs/common/libarchive.c: struct libarchive libarchive;
+the log belongs to the process
+fs/common/report/call_log.c: static struct log_limit heavy_calls =
+fs/common/report/call_log.c: static struct log_limit refused_calls =
 a number that no block has had
 fs/service/log/feed_block.c: static atomic_uint_fast64_t blocks;
 '

@@ -860,6 +860,7 @@ static int do_op(struct model *m, struct step *t, uint64_t index, const struct s
     case STORE_OP_FLEET: /* check_fleet.c */
     case STORE_OP_INVITE: /* tests/unit/store/test_invitation.c */
     case STORE_OP_KEYS: case STORE_OP_KV: case STORE_OP_KV_DELETE: /* check_keys.c has these */
+    case STORE_OP_BACKUP: /* check_wipes.c */
     case STORE_OP_ALLOWANCE: case STORE_OP_N: break;
     }
     return QE_INVAL;

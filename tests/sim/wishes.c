@@ -148,7 +148,7 @@ struct operator_wish *wishes_ask(struct member *at, enum replica_change_kind kin
     LL_PREPEND(open_wishes, w);
     world.count.wishes++;
     world_log(at, "wish %d about m%" PRIu32 ", role %d", kind, id, w->role);
-    replica_change(lives_replica(at), &w->req, kind, id, role);
+    replica_change(lives_replica(at), &w->req, kind, id, role, NULL);
     return w;
 }
 

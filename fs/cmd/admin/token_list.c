@@ -12,6 +12,7 @@
 #include "fs/cmd/base/show.h"
 #include "fs/cmd/base/table.h"
 #include "fs/cmd/endpoint/endpoint.h"
+#include "store/store.h"
 
 struct join_token {
     const char *name, *id, *kind;
@@ -32,7 +33,7 @@ static bool next_join_token(struct client *c, char **rest, struct join_token *t)
     t->id = strsep(&line, " ");
     if (!line)
         return false;
-    t->name = client_format(c, "join-%.12s", t->id);
+    t->name = client_format(c, "join-%.*s", 2 * STORE_INVITATION_SHOWN, t->id);
     t->uses = strtoll(line, &line, 10);
     t->until_s = time(NULL) + strtoll(line, &line, 10);
     t->kind = strchr(line, ' ') ? strchr(line, ' ') + 1 : "member";
@@ -71,10 +72,10 @@ static void add_token(struct table *table, const struct listed_token *p)
     struct buf rights = {0};
 
     for (char *rest = client_format(c, "%s", p->rules); rest;) {
-        const char *rule = strsep(&rest, "\t");
+        char *path = strsep(&rest, "\t");
+        const char *right = listed_token_right_name(strsep(&path, " "));
 
-        rule = strncmp(rule, "write ", 6) ? rule : client_format(c, "announce %s", rule + 6);
-        buf_printf(&rights, "%s%s", rule, rest ? ", " : "");
+        buf_printf(&rights, "%s%s%s%s", right, path ? " " : "", path ? path : "", rest ? ", " : "");
     }
     if (p->old_used_s)
         buf_printf(&rights, " (old secret: last used %s, expires %s)",
@@ -120,7 +121,18 @@ static void print_json(struct client *c, const struct listed_tokens *tokens, cha
     show_json(all);
 }
 
-int token_list(struct client *c)
+/* Join tokens stay in the list, since they lead to the whole tree. */
+static void keep_those_at(struct client *c, const char *path, struct listed_tokens *tokens)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < tokens->n; i++)
+        if (listed_token_has_right_at(c, &tokens->list[i], path))
+            tokens->list[kept++] = tokens->list[i];
+    tokens->n = kept;
+}
+
+int token_list(struct client *c, const char *path)
 {
     struct listed_tokens tokens;
     char *joins = read_join_tokens(c);
@@ -128,6 +140,8 @@ int token_list(struct client *c)
 
     if (error || !joins)
         return client_fail(c, "cannot list the tokens: %s", readers_strerror(error));
+    if (*path)
+        keep_those_at(c, path, &tokens);
     if (c->option[CLIENT_JSON])
         print_json(c, &tokens, joins);
     else

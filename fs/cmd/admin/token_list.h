@@ -4,7 +4,8 @@
 
 #include "fs/cmd/base/client.h"
 
-int token_list(struct client *c); /* 0 or an exit status */
+/* Shows the tokens that have a right at `path`. For the root, which is "", it shows all. */
+int token_list(struct client *c, const char *path); /* 0 or an exit status */
 /* The id of the join token with that name; NULL: there is none. */
 const char *token_list_join_id(struct client *c, const char *name);
 

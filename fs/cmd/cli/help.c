@@ -75,9 +75,10 @@ void help_settings(struct buf *out)
         put_setting(out, defs[i].name, cluster_settings[i].help, defs[i].allowed, defs[i].initial);
     }
     put_paragraphs(
-        out, "\nquorumfs config set also changes these three. \"level N\" turns on the features of "
+        out, "\nquorumfs config set also changes these four. \"level N\" turns on the features of "
              "a newer release once all members run it. \"closed yes\" turns TLS on. Neither can be "
-             "undone. \"etcd-keys on\" or \"off\" says whether the files are etcd's keys, too.\n");
+             "undone. \"etcd-keys on\" or \"off\" says whether the files are etcd's keys, too.\n"
+             "\"name TEXT\" names the cluster.\n");
 }
 
 /* The length of the next argument of a usage, which may be in brackets and have spaces. */

@@ -432,7 +432,7 @@ static const char *advice_for_config(struct client *c)
 
     if (!name)
         return NULL;
-    if (opts_is_setting(name) || is_listed("list|level|closed|etcd-keys", name))
+    if (opts_is_setting(name) || is_listed("list|level|closed|etcd-keys|name", name))
         ours = name;
     else if (!look_up(hints_of_settings, name) && look_up(hints_of_commands, name))
         return advice_for_noun(c, name);

@@ -261,7 +261,7 @@ static void suggest_for_config(const struct line *l)
         offer_verbs(l);
     } else if (l->n_words == 1 && (sets || !strcmp(l->words[0], "get"))) {
         offer_settings(l, "", sets);
-        offer_list(l, "level|closed|etcd-keys");
+        offer_list(l, "level|closed|etcd-keys|name");
     }
 }
 

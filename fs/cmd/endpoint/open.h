@@ -15,12 +15,18 @@ int endpoint_open(struct client *c, const char *path, bool follow, const char **
 int endpoint_open_through_links(struct client *c, const char **path, const char **out);
 /* For a command that takes no token. --mount may name a data directory. */
 int endpoint_open_member(struct client *c);
-/* That without endpoint_check_release, so it does not wait for a mount whose daemon is away. */
+/* The same for one about a path, which `out` gets as from endpoint_open. */
+int endpoint_open_member_path(struct client *c, const char *path, bool follow, const char **out);
+/* endpoint_open_member without endpoint_check_release, so it does not wait for a mount whose daemon
+ * is away. */
 int endpoint_find_member(struct client *c);
 /* For a command about the whole cluster that takes a token too. */
 int endpoint_open_cluster(struct client *c);
 /* Opens a data directory, or else takes `path` for a mount point. The member is not asked. */
 void endpoint_open_unchecked(struct client *c, const char *path);
+/* After that: refuses a mount that was not named, if the environment has another cluster's token.
+ */
+int endpoint_check_unnamed(struct client *c);
 
 struct subscription;
 /* Subscribes to the changes behind the newest revision. If *path is NULL, endpoint_open comes

@@ -237,7 +237,7 @@ int cluster_change(struct cluster *c, uint32_t at, enum replica_change_kind kind
     struct wait w = {.err = 0};
     struct replica_request req = {.data = &w, .cb = done_cb};
 
-    replica_change(c->m[at].r, &req, kind, id, (int)role);
+    replica_change(c->m[at].r, &req, kind, id, (int)role, NULL);
     wait_until(atomic_load(&w.done));
     return w.err;
 }

@@ -138,7 +138,7 @@ static void hand_over(uint32_t to)
     struct answer a = {.err = 0};
     struct replica_request req = {.data = &a, .cb = answer_cb};
 
-    replica_change(c.m[to].r, &req, REPLICA_CHANGE_LEADER, to, STORE_MEMBER_VOTER);
+    replica_change(c.m[to].r, &req, REPLICA_CHANGE_LEADER, to, STORE_MEMBER_VOTER, NULL);
     wait_until(atomic_load(&a.done));
 }
 

@@ -328,10 +328,10 @@ static void each_kind_of_operation_is_decided(void **state)
     const uint64_t session = first_reader(k);
 
     for (enum store_op_kind kind = STORE_OP_COMMIT; kind < STORE_OP_N; kind++) {
-        const bool refused = kind == STORE_OP_SETTING || kind == STORE_OP_SESSION_END ||
-                             kind == STORE_OP_MEMBER || kind == STORE_OP_LEASE ||
-                             kind == STORE_OP_LEVEL || kind == STORE_OP_INVITE ||
-                             kind == STORE_OP_KEYS || kind >= STORE_OP_FLEET;
+        const bool refused =
+            kind == STORE_OP_SETTING || kind == STORE_OP_SESSION_END || kind == STORE_OP_MEMBER ||
+            kind == STORE_OP_LEASE || kind == STORE_OP_LEVEL || kind == STORE_OP_INVITE ||
+            kind == STORE_OP_KEYS || (kind >= STORE_OP_FLEET && kind != STORE_OP_BACKUP);
 
         if ((say(k, FIRST, session, &(struct store_op){.kind = kind}) == QE_PERM) != refused)
             fail_msg("operation %d: %s", (int)kind, qfs_strerror(k->res.err));

@@ -23,34 +23,58 @@ static int settle(struct client *c, const char *mount, const char *typed)
     "a child process does not inherit " CLIENT_TOKEN_VARIABLE \
     ", so put the token into a file, and set QUORUMFS_TOKEN_FILE"
 
-/* The cluster of the token that a parent process has kept to itself. NULL: there is none. */
-static const char *cluster_of_parent(const struct client *c)
+/* Whether a parent process has kept its token to itself. */
+static bool has_token_of_parent(const struct client *c)
 {
-    const char *id = getenv(CLIENT_CLUSTER_VARIABLE);
+    const char *id = getenv(CLIENT_CLUSTER_VARIABLE), *file = getenv(CLIENT_TOKEN_FILE_VARIABLE);
 
-    return id && *id && !c->access_token ? id : NULL;
+    return id && *id && !c->access_token && !(file && *file);
+}
+
+int mount_check_unnamed(struct client *c, const char *mount)
+{
+    const char *meant = client_cluster_of_environment(c), *mounted = NULL;
+
+    if (meant && !*meant)
+        return client_usage(c,
+                            CLIENT_TOKEN_FILE_VARIABLE
+                            " names no regular file with a token that can be read, so %s may be "
+                            "the wrong cluster: unset it, or name that mount with --mount",
+                            mount);
+    if (meant && trees_cluster_id(c, mount, &mounted))
+        return OPTS_EXIT_FAILED;
+    if (!meant || !strcmp(meant, mounted))
+        return 0;
+    return client_usage(
+        c, "%s is a mount of another cluster than the token's: %s; or name that mount with --mount",
+        mount,
+        has_token_of_parent(c) ? TOKEN_ADVICE
+                               : "unset " CLIENT_TOKEN_FILE_VARIABLE " and " CLIENT_TOKEN_VARIABLE);
 }
 
 static int settle_unnamed(struct client *c, const char *mount)
 {
-    const char *meant = cluster_of_parent(c), *mounted = NULL;
+    const int status = mount_check_unnamed(c, mount);
 
-    if (meant && trees_cluster_id(c, mount, &mounted))
-        return OPTS_EXIT_FAILED;
-    if (meant && strcmp(meant, mounted) != 0)
-        return client_usage(c,
-                            "%s is a mount of another cluster than the token's: " TOKEN_ADVICE
-                            "; or name that mount with --mount",
-                            mount);
-    mount_open_root(c, mount);
-    return 0;
+    if (!status)
+        mount_open_root(c, mount);
+    return status;
+}
+
+/* A relative path names no mount, unless it leads into one from outside. */
+static bool begins_in_tree(struct client *c, const char *path, const char *mount)
+{
+    const char *here = *path == '/' ? NULL : path_absolute(c, "."), *inside;
+    const char *tree = here ? trees_locate(c, here, &inside) : NULL;
+
+    return tree && trees_are_same(c, tree, mount);
 }
 
 static int find_default(struct client *c)
 {
     const char *here = path_absolute(c, ".");
     const char *mount = here ? trees_mount_of(c, here) : NULL;
-    const char *advice = cluster_of_parent(c) ? "; " TOKEN_ADVICE : "";
+    const char *advice = has_token_of_parent(c) ? "; " TOKEN_ADVICE : "";
     int n_trees;
 
     if (mount)
@@ -155,6 +179,8 @@ int mount_open_path(struct client *c, const char *path, bool follow, const char 
         return client_fail(c, "\"%s\" is not on a quorumfs mount%s", path, suggest_key(c, path));
     if (path_is_within(*out, ".quorum"))
         return client_fail(c, "\"%s\" is in .quorum, which is not part of the tree", path);
+    if (!c->endpoint && begins_in_tree(c, path, mount) && (status = mount_check_unnamed(c, mount)))
+        return status;
     mount_open_root(c, mount);
     c->endpoint->rules.is_read_only = trees_is_read_only(c, absolute);
     c->endpoint->rules.named.local = absolute;

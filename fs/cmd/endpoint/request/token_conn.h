@@ -16,6 +16,7 @@ struct token_conn {
     int cancel_fd;       /* as in caller.h */
     int64_t most_ms; /* the longest wait for a member, and the longest pause; 0: the usual ones */
     struct access_token token;
+    struct token_members named;  /* by the file; `token` has those that were learnt since */
     uint64_t file_sum;           /* of the file as it was read last */
     uint64_t members_sum;        /* of the members that it names */
     bool is_pipe;                /* it can be read only once */
