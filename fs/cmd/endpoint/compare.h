@@ -28,6 +28,7 @@ struct changes {
 struct comparison {
     struct client *c;
     struct side *old, *new;
+    const struct side *anchor; /* at whose top the patterns of --exclude begin; NULL: `new` */
     bool names_only;  /* whatever both sides have counts as changed, and is not looked at */
     bool is_shallow;  /* `deep` means one level */
     bool owners;      /* owner and group count */
@@ -63,6 +64,7 @@ void changes_add(struct changes *changes, const char *path, enum change_kind kin
 /* Leaves out the changes for which `keeps` is false. */
 void changes_sift(struct changes *changes, bool (*keeps)(const struct change *, const void *),
                   const void *data);
+bool changes_have(const struct changes *changes, const char *path);
 /* The number of those that are not `same`. */
 size_t changes_differing(const struct changes *changes);
 void changes_drop_spared(struct changes *changes);

@@ -42,14 +42,6 @@ static int touches_lease(struct comparison *k, const struct change *x, struct si
     return status;
 }
 
-static bool is_among(const struct changes *changes, const char *path)
-{
-    for (size_t i = 0; changes && i < changes->n; i++)
-        if (!strcmp(changes->list[i].path, path))
-            return true;
-    return false;
-}
-
 /* A CI job writes its token into the checkout. All who read DEST could then change it. */
 static void spare_token(struct comparison *k, const char *top)
 {
@@ -91,10 +83,11 @@ int spare_changes(struct comparison *k, const char *top, struct side *now,
         if (!x->spared && !x->same && x->type == S_IFREG && !k->c->option[CLIENT_LEASED] &&
             strcmp(x->path, top) != 0) {
             status = touches_lease(k, x, now, &x->spared);
-            x->spared = x->spared && !is_among(undone, x->path);
+            x->spared = x->spared && !changes_have(undone, x->path);
             *leased += x->spared;
         }
-        if (undone && x->kind == CHANGE_REMOVED && x->type == S_IFDIR && !is_among(undone, x->path))
+        if (undone && x->kind == CHANGE_REMOVED && x->type == S_IFDIR &&
+            !changes_have(undone, x->path))
             x->spared = true;
         if (x->kind == CHANGE_ADDED && !x->spared)
             added = x->path;
