@@ -19,9 +19,11 @@ struct history {
     int64_t oldest;              /* the log has the revisions behind this one */
     struct events_cursor cursor; /* it begins at the newest revision that counts */
     bool is_lenient; /* what the user may not read counts as a change, and is no error */
+    bool skips_open; /* what a writer within the path has not finished yet is left out */
 
     struct events events; /* newest first */
     struct events swaps;  /* those of editors' swap files, which are not among them; likewise */
+    struct patch settled; /* with `skips_open`: the names whose earlier writers are done */
     size_t *foreign;      /* owned; see struct extent */
     size_t foreign_cap;
     int64_t floor, floor_ns; /* the revision at the time that was asked for last */

@@ -1,5 +1,6 @@
 /* Finds the last change of a path that a rollback would undo. All steps of a save are one change
- * (save.h). A new time alone is none, nor is a file with a lease, or the swap file of an editor. */
+ * (save.h). A new time alone is none, nor is a file with a lease, or the swap file of an editor,
+ * or what a writer within the path has not finished yet (open_files.h). */
 #ifndef QFS_FS_CMD_FILES_LAST_CHANGE_H
 #define QFS_FS_CMD_FILES_LAST_CHANGE_H
 

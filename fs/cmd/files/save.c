@@ -27,6 +27,11 @@ static bool is(const struct event *e, const char *what)
     return !strcmp(e->what, what);
 }
 
+bool save_goes_on(const struct event *e)
+{
+    return e->is_unfinished && is(e, "put");
+}
+
 /* ---- Programs of which one run is one change ---- */
 
 static bool is_by(const struct event *e, const char *command)

@@ -44,6 +44,8 @@ bool save_may_share_command(const struct event *earlier, const struct event *lat
 /* Whether the name is that of an editor's own file, which is no part of a save: a swap file, the
  * undo file of vim, or the lock or auto-save file of Emacs. */
 bool save_is_swap_file(const char *path);
+/* Whether it is a write behind which the writer has gone on (unfinished.h). */
+bool save_goes_on(const struct event *e);
 /* Whether `announce` has made a directory for its file. On a mount that takes a revision of its
  * own, but it counts as a change no more than the file does. Other commands use transactions. */
 bool save_is_for_announcement(const struct event *e);

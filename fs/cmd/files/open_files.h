@@ -1,0 +1,14 @@
+/* What an undo does with a file whose writer goes on (unfinished.h).
+ *
+ * A file that was being written at the old revision too, and has only grown since, is a log. Its
+ * old version is one that nobody has meant, so it is left alone. So is each such file that --undo
+ * has not changed itself. Any other one goes back only if the user names the revision. */
+#ifndef QFS_FS_CMD_FILES_OPEN_FILES_H
+#define QFS_FS_CMD_FILES_OPEN_FILES_H
+
+#include "fs/cmd/files/copy.h"
+
+/* Marks changes of a rollback as spared, but never that of its path. 0 or an exit status. */
+int open_files_spare(struct copy *p);
+
+#endif
