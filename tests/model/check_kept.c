@@ -327,6 +327,16 @@ struct log {
     struct buf lines;
 };
 
+/* Whatever the writer's clock says, the shown time is the revision's own, to within a second. */
+static void check_date(const struct store_revision *r)
+{
+    int64_t before = 0, after;
+    const int err = store_rev_at(whole.r, r->time_ns - 1000 * MS, &before);
+
+    EXPECT((!err || err == QE_NOENT) && before < r->rev);
+    EXPECT(!store_rev_at(whole.r, r->time_ns + 1000 * MS, &after) && after >= r->rev);
+}
+
 static void append_side(struct log *l, const struct store_event *e, uint64_t dir,
                         struct store_bytes name)
 {
@@ -340,6 +350,8 @@ static void append_side(struct log *l, const struct store_event *e, uint64_t dir
         return;
     EXPECT(!store_revision_after(l->k->r, e->rev - 1, &r));
     EXPECT(!store_actor(l->k->r, e->rev, e->sub, e->op, &w));
+    if (l->k == &whole)
+        check_date(&r);
     buf_printf(&l->lines, "%" PRId64 ".%d %d %s %d %" PRId64 " %s\n", e->rev, e->sub, e->op, side,
                w.pid, r.time_ns, r.author.name[STORE_AUTHOR_MESSAGE]);
     n_kept_events += l->k == &p.a && e->rev <= kit_glance(&p.a).compacted;
