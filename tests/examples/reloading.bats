@@ -59,6 +59,7 @@ handled() { grep -v ping "$S/$1.out" | xargs; }
 
 every_way_of_watching() { # HALF REST
     local file=$D/f
+    local -x QUORUMFS_TEST_WRITER_PATIENCE=3600
     each_way by WAY each watch d -- sh -c 'echo "${QUORUMFS_PATH##*/}=$(cat "$0/$QUORUMFS_PATH")"' "$M1"
     each_way by WAY wait wait d/f
     each_way by WAY follow follow d WAY.copy
@@ -141,6 +142,44 @@ every_way_of_watching() { # HALF REST
     each_way says WAY.latest "\"$T/d/pid\" is still being written"
     echo 1 >"$D/conf"
     each_way ends_in WAY.latest 1
+}
+
+@test "nor does it hold up wait, be that started before it or afterwards" {
+    local -x QUORUMFS_TEST_WRITER_PATIENCE=1
+    each_way by WAY early wait d/pid
+    each_way by WAY other wait d/pid --value 12
+    begin_writing "$D/pid" 123 ''
+    each_way by WAY late wait d/pid --value 123
+    each_way says WAY.early 'is still being written'
+    each_way exits WAY.early 0
+    each_way exits WAY.late 0
+    each_way absent WAY.other.exit
+}
+
+@test "follow --once and a first copy get the last finished version, or --once fails" {
+    local way
+    echo old >"$D/f" && echo 1 >"$D/a" && echo 2 >"$D/z"
+    run_program new python3 -c 'import signal, sys; f = open(sys.argv[1], "x"); signal.pause()' "$D/new"
+    wait_until 60 test -e "$D/new"
+    begin_writing "$D/f" longer ''
+    each_way by WAY once follow d WAY.once --once --timeout 1s
+    by mount first follow d first --timeout 1s
+    by history file follow d/f file --plain --once --timeout 1s
+    says read.once 'needs a token with --history'
+    exits read.once 1
+    same 'the other files' "$(cat read.once/* | xargs)" '1 2'
+    for way in mount history; do
+        exits $way.once 0
+        same "the copy by $way" "$(cd $way.once && grep '' ./* | xargs)" './a:1 ./f:old ./z:2'
+    done
+    exits history.file 0
+    holds file 'old\n'
+    becomes 'the first copy' old cat first/f
+    echo 3 >"$D/z"
+    quorumfs compact "$(on 1 rev)" --mount "$M1"
+    fails_with 'is not kept' quorumfs follow "$D" late --once --timeout 1s
+    finish_writing
+    becomes 'the first copy' longer cat first/f
 }
 
 @test "watch --latest ends a hung run with its descendants, and tries again" {

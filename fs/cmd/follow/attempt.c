@@ -6,6 +6,7 @@
 #include "fs/cmd/endpoint/listed.h"
 #include "fs/cmd/files/save.h"
 #include "fs/cmd/follow/built.h"
+#include "fs/cmd/follow/finished.h"
 #include "fs/cmd/follow/follower.h"
 
 bool attempt_keeps_built(const struct follower *f)
@@ -91,7 +92,7 @@ static int wrap_file(struct follower *f, struct attempt *a, const struct side_en
     return 0;
 }
 
-static int open_tree(struct follower *f, int64_t rev, struct attempt *a)
+static int open_tree(struct follower *f, int64_t rev, enum attempt_kind kind, struct attempt *a)
 {
     struct source *s = f->source;
     int status = s->kind->open(s, rev, source_compares_all(s), &a->new), error;
@@ -101,6 +102,8 @@ static int open_tree(struct follower *f, int64_t rev, struct attempt *a)
 
     if (status)
         return status;
+    if (kind == ATTEMPT_FINISHED)
+        finished_substitute(s, rev, &a->new);
     error = side_stat(&a->new, s->path, &e, &st);
     if (error && error != ENOENT)
         return compare_unreadable(&a->k, &a->new, s->path, error);
@@ -195,7 +198,7 @@ static int compare_revision(struct follower *f, int64_t rev, enum attempt_kind k
         source_forget_touched(s, true);
         return compare_revision(f, rev, kind, a);
     }
-    status = kind == ATTEMPT_HELD ? hold_open(f, &a->new) : open_tree(f, rev, a);
+    status = kind == ATTEMPT_HELD ? hold_open(f, &a->new) : open_tree(f, rev, kind, a);
     if (!status)
         status = source_compares_all(s) ? compare(&a->k, s->path, true)
                                         : patch_compare(&s->touched, &a->k);

@@ -26,6 +26,7 @@ struct follower {
     uint64_t refused_sum; /* of the changes that are refused for good; 0: there are none */
     bool owes_reload;     /* the good copy is back, and its reload has failed */
     bool awaits_writer;   /* `next_ns` is when the wait for an unfinished file ends */
+    const char *lacked;   /* for --once: a file whose last finished version cannot be had */
     int64_t reported_ns;
     int64_t started_ns;
     int64_t owed_ns;     /* since when it owes that */
@@ -47,8 +48,9 @@ struct attempt {
 
 enum attempt_kind {
     ATTEMPT_TO_TAKE,
-    ATTEMPT_TO_HOLD, /* what the reload has built differs too */
-    ATTEMPT_HELD,    /* the revision comes from the held copy */
+    ATTEMPT_FINISHED, /* the same, with the last finished version of each unfinished file */
+    ATTEMPT_TO_HOLD,  /* what the reload has built differs too */
+    ATTEMPT_HELD,     /* the revision comes from the held copy */
 };
 
 /* Compares a revision with the good copy. 0 or an exit status; attempt_fini in every case. The

@@ -61,6 +61,8 @@ struct source_kind {
      * cannot tell. */
     bool (*find_rollbacks)(struct source *s, const char *path, int64_t after, int64_t last,
                            struct store_rollbacks *out);
+    /* Lets the client's endpoint be used, until the next `await`; NULL: it always can be. */
+    void (*prepare_requests)(struct source *s);
 };
 
 struct source *source_of_mount(struct client *c, const int64_t *delay_ns); /* that may change */
