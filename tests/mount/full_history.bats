@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # A full history gives the state of a time or refuses it, and stays within its limit.
 load ../lib/harness
+load ../lib/cluster
 load ../lib/alone
 load ../lib/api
 load ../lib/commands
