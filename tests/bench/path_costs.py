@@ -6,12 +6,13 @@ of revisions smaller. Figures are the least of five runs, in ms of processor tim
 the daemon together. Run it as root, with TMPDIR on a tmpfs."""
 
 import os
-import resource
 import subprocess
 import sys
 import tempfile
 import time
 from pathlib import Path
+
+from costs import least_ms, status
 
 QUORUMFS, TREELOAD = os.path.abspath(sys.argv[1]), os.path.abspath(sys.argv[2])
 DIVISOR = int(sys.argv[3]) if len(sys.argv) > 3 else 1
@@ -21,24 +22,8 @@ def run(arguments: str) -> None:
     subprocess.run([QUORUMFS, *arguments.split()], check=True, stdout=subprocess.DEVNULL)
 
 
-def status(field: str) -> int:
-    lines = Path("m/.quorum/status").read_text().splitlines()
-    return next(int(line.split()[1]) for line in lines if line.startswith(field + ":"))
-
-
-def used_ms(daemon: int) -> float:
-    children = resource.getrusage(resource.RUSAGE_CHILDREN)
-    clock = ~daemon << 3 | 2  # as clock_getcpuclockid(3) makes it
-    return 1000 * (children.ru_utime + children.ru_stime + time.clock_gettime(clock))
-
-
 def cost(arguments: str) -> float:
-    daemon, costs = status("pid"), []
-    for _ in range(5):
-        before = used_ms(daemon)
-        run(arguments)
-        costs.append(used_ms(daemon) - before)
-    return min(costs)
+    return least_ms([QUORUMFS, *arguments.split()], 5)
 
 
 def grow(files: int, revisions: int) -> dict[str, float]:
