@@ -49,6 +49,21 @@ fill_history() {
     becomes backlog 0 backlog
 }
 
+@test "log -n and rollback go back as far as the history does, and say where that ends" {
+    local form all
+    daemon_start
+    fill_history
+    becomes backlog 0 backlog
+    for form in --revisions --saves; do
+        all=$(quorumfs log "$MNT/app" $form 2>&1)
+        [[ $all == *'has been compacted'* ]]
+        same "log $form" "$(quorumfs log "$MNT/app" $form -n 1000 2>&1)" "$all"
+    done
+    quorumfs put "$MNT/app/conf" three
+    quorumfs rollback "$MNT/app"
+    holds "$MNT/app/conf" 'two\n'
+}
+
 # bats test_tags=slow
 @test "a time in what 0.11.0 has compacted is refused, also by compact, and the number works" {
     local old

@@ -17,6 +17,7 @@ struct history {
     struct client *c;
     const char *path;
     int64_t oldest;              /* the log has the revisions behind this one */
+    bool finds_oldest;           /* `oldest` may be too low, and rises when a read meets a gap */
     struct events_cursor cursor; /* it begins at the newest revision that counts */
     bool is_lenient; /* what the user may not read counts as a change, and is no error */
     bool skips_open; /* what a writer within the path has not finished yet is left out */

@@ -28,10 +28,10 @@ struct save_list {
     size_t batch_size; /* it doubles with each batch, so that the first saves come at once */
 };
 
-/* Lists what has happened up to the revision `last`. save_list_close follows, also after a failure.
- */
+/* Lists what has happened up to the revision `last`. `finds_oldest` is as in history.h.
+ * save_list_close follows, also after a failure. */
 int save_list_open(struct client *c, const char *path, int64_t since, int64_t last,
-                   struct save_list *list);
+                   bool finds_oldest, struct save_list *list);
 /* A save that has changed nothing is listed too, so each call has little to do. */
 int save_list_next(struct save_list *list, struct listed_save *out);
 void save_list_close(struct save_list *list);
