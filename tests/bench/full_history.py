@@ -14,7 +14,7 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from costs import daemon_ms, least_ms, status
+from processor import daemon_ms, least_ms, status
 
 QUORUMFS, ETCDLOAD = os.path.abspath(sys.argv[1]), os.path.abspath(sys.argv[2])
 API = "127.0.0.1:2379"
@@ -26,7 +26,9 @@ def succeeds(arguments: str) -> bool:
 
 
 def run(arguments: str) -> str:
-    return subprocess.check_output([QUORUMFS, *arguments.split()], text=True, stderr=subprocess.PIPE)
+    return subprocess.check_output(
+        [QUORUMFS, *arguments.split()], text=True, stderr=subprocess.PIPE
+    )
 
 
 @contextlib.contextmanager

@@ -12,7 +12,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from costs import least_ms, status
+from processor import least_ms, status
 
 QUORUMFS, TREELOAD = os.path.abspath(sys.argv[1]), os.path.abspath(sys.argv[2])
 DIVISOR = int(sys.argv[3]) if len(sys.argv) > 3 else 1
@@ -33,7 +33,8 @@ def grow(files: int, revisions: int) -> dict[str, float]:
         load = [TREELOAD, "kept", "-n", "32", "-d", "1", "m/busy"]
         subprocess.run(load, check=True, stdout=subprocess.DEVNULL)
     large_log = cost("log -n 1 ./m/large")
-    run(f"put ./m/large/0 bad{files}")  # a write of this process would leave rollback in doubt
+    Path("bad").write_text(f"bad{files}")
+    run("publish bad ./m/large/0")  # a write or a put would leave rollback in doubt
     after_load = cost("rollback -n ./m/large")
     time.sleep(61)  # rollback searches the last minute for earlier steps of a save
     good = status("revision")
