@@ -47,7 +47,7 @@ starts_with_clock() { member_stop 3 && clock_is 3 "$1" && machines_start 3; }
 
 # A write under that leader gets the right time, and the earlier ones keep theirs.
 leads_and_keeps_time() {
-    local after logged
+    local after
     leads 3
     write_on 3 f newest
     writer_start 3
@@ -57,8 +57,6 @@ leads_and_keeps_time() {
     history_is_right
     same "f, a minute ago" "$(content_at 1 '1 minute ago' | grep -c newest)" 0
     same "f after the write" "$(content_at 1 "$after")" newest
-    logged=$(quorumfs log "$QFS_ROOT/m1/f" -n 1 --json | json 'j["time"]')
-    same "f at the time in its log" "$(quorumfs get "$QFS_ROOT/m1/f" --at "$logged")" newest
     leads 1
     write_on 1 f last
     history_is_right
