@@ -245,4 +245,15 @@ secrets() {
     ends_with 2 'needs --patch' q publish src app -n --show-secrets
 }
 
+closed_dest() {
+    q publish src app
+    chmod 700 "$M1/app"
+    echo new-secret | tee src/a >src/added
+    { q publish src app -n -p && q publish src/a app/a -n -p; } >out
+    same 'secrets that are shown' "$(grep -c secret$ out)" 0
+    same 'files that are named' "$(grep -c '^Files .* differ$' out)" 3
+}
+
+@test "-n -p prints no file that the top of DEST, or a directory above it, protects" { by_each_way closed_dest; }
+
 @test "-n -p prints no file that is closed to others on either side, unless it is asked to" { by_each_way secrets; }
