@@ -59,7 +59,7 @@ fill_history() {
         [[ $all == *'has been compacted'* ]]
         same "log $form" "$(quorumfs log "$MNT/app" $form -n 1000 2>&1)" "$all"
     done
-    quorumfs put "$MNT/app/conf" three
+    echo three >three && quorumfs publish three "$MNT/app/conf"
     quorumfs rollback "$MNT/app"
     holds "$MNT/app/conf" 'two\n'
 }

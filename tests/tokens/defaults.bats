@@ -215,7 +215,7 @@ without_root() {
     once() { setpriv --reuid 54321 --regid 54321 --clear-groups "$QFS_ROOT/program" "${command[@]}" "$tree" "$live" --once; }
     install -d -o 54321 "$live" state && echo outdated >"$live/alice"
     once
-    echo new | quorumfs put "$tree/alice" && once
+    echo new >new && quorumfs publish new "$tree/alice" && once
     quorumfs rollback "$tree" && once
     holds "$live/alice" 'outdated\n'
 }

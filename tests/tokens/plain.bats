@@ -47,7 +47,7 @@ files() { (cd "${1:-etc}" && grep -rs '' . | sort | xargs); }
 @test "a local file that began as a copy of a delivered one comes back" {
     plain "$tree" etc
     cp -a etc/conf etc/local && echo mine >etc/local
-    echo theirs | quorumfs put "$tree/local" && plain "$tree" etc
+    echo theirs >theirs && quorumfs publish theirs "$tree/local" && plain "$tree" etc
     quorumfs rollback "$tree" && plain "$tree" etc
     holds etc/local 'mine\n'
 }

@@ -86,7 +86,7 @@ undoes_only_rename() {
 }
 
 @test "the rename of a file that another user has just edited is undone without that edit" {
-    chown 1234 "$D/old" && quorumfs put "$D/old" later
+    echo later >later && chown 1234 later && quorumfs publish later "$D/old"
     setpriv --reuid 1234 --regid 1234 --clear-groups sh -c 'echo edited >"$0"' "$D/old"
     mv "$D"/{old,site}
     quorumfs rollback "$D" 2>&1 | grep 'old" comes back'
@@ -109,7 +109,7 @@ undoes_only_rename() {
     quorumfs publish good "$D"
     diff -ru good bad >changes || true
     for command in 'rm -r ../conf' 'rm site other old' 'find . -type f -delete' 'chmod -R go= .' \
-        'chown -R 1234 .' 'patch -p1 <"$0"' 'echo bad | tee site other old'; do
+        'chown -R 1234 .' 'patch -p1 <"$0"' 'shred -x site' 'dd if=../conf/old of=site bs=2 oflag=dsync conv=ucase' 'echo bad | tee site other old'; do
         for path in "$D" "$T/conf"; do
             env -C "$D" sh -c "$command" "$S/changes"
             QUORUMFS_TOKEN_FILE=token quorumfs rollback "$path"
@@ -130,6 +130,28 @@ undoes_only_rename() {
         is_in_doubt "$before" "$T/conf" --token-file token
         quorumfs rollback "$D" "$before"
     done
+}
+
+@test "nor is a replacement, a loop of put or rm, or a file that was committed before its close" {
+    local command before
+    for command in 'rm site; ln -s other site' 'rm site; install "$0/site" .' 'rm site; "$1" put ./site x' \
+        'mv site ../away; cp -a "$0" site' 'for f in site other; do "$1" put ./$f x; done' \
+        'for f in site other; do "$1" rm "/$2/$f" --token-file "$0/../token"; done' '"$1" rm ./other; echo x >site' \
+        '{ flock ../L echo 1; flock ../L echo 2; } >site' \
+        'python3 -I -S -c "import os; f = open(\"site\", \"wb\", 0); f.write(b\"1\"); os.fsync(f); f.write(b\"2\")"'; do
+        before=$(<"$M1/.quorum/revision")
+        echo "$command"
+        env -C "$D" sh -c "$command" "$S/bad" "$QUORUMFS" "$T/conf"
+        fails_with 'nothing was changed' quorumfs rollback "$D"
+        quorumfs rollback "$D" "$before"
+    done
+}
+
+@test "rollback to a revision at which a file was unfinished says so" {
+    local half
+    half=$(sh -c '{ flock "$0/../L" echo 1; cat "$1" >&4; flock "$0/../L" echo 2; } 4>&1 >"$0/site"' "$D" "$M1/.quorum/revision")
+    quorumfs rollback "$D" "$half" 2>said
+    grep 'site" was unfinished' said
 }
 
 @test "an append that was committed in parts is not undone in part" {

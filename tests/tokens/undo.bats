@@ -339,7 +339,7 @@ take_first_advice() {
 @test "a follower that the rollback does not reach is no obstacle" {
     follow_late "$D"
     edit 'cp $BAD site'
-    quorumfs put "$M1/$T/nginx/conf" bad
+    echo bad >wrong && quorumfs publish wrong "$M1/$T/nginx/conf"
     quorumfs rollback "$M1/$T" --now
     same content "$(<"$M1/$T/nginx/conf")" 1
     is_spared

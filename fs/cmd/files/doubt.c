@@ -63,6 +63,11 @@ static bool has_file(const struct history *h, const struct extent *x)
     return x->file && path_is_within(x->file, h->path);
 }
 
+static bool is_blank(const struct stat *st)
+{
+    return !st->st_mode || (S_ISREG(st->st_mode) && !st->st_size);
+}
+
 static int begin_inquiry(struct inquiry *q)
 {
     struct history *h = q->h;
@@ -77,7 +82,7 @@ static int begin_inquiry(struct inquiry *q)
     if (!has_file(h, q->last))
         return 0;
     status = history_stat(h, q->last->file, history_revision_before(h, q->last), &st);
-    q->was_blank = !status && (!st.st_mode || (S_ISREG(st.st_mode) && !st.st_size));
+    q->was_blank = !status && is_blank(&st);
     return status;
 }
 
@@ -111,19 +116,49 @@ static bool may_be_append(struct history *h, const struct extent *x)
     return may;
 }
 
-/* Whether the last save only completes what the save `x` has done to the same names. What is
- * appended is committed from time to time, before the file is closed. */
+/* Sets q->was_blank if the last save has filled a name that the save `x` has left missing or empty.
+ */
+static int find_blank(struct inquiry *q, const struct extent *x)
+{
+    enum { NAMES_MAX = 16 };
+    struct history *h = q->h;
+    int status = 0, n = 0;
+
+    for (size_t i = x->first; !status && !q->was_blank && i < x->end && n < NAMES_MAX; i++) {
+        const struct event *e = &h->events.list[i];
+        const char *name = e->old_path ? e->old_path : e->path;
+        struct stat st;
+
+        if (!strcmp(e->what, "attrib") || !patch_has_touched(&q->own, name))
+            continue;
+        n++;
+        status = history_stat(h, name, history_revision_before(h, q->last), &st);
+        if (status || !is_blank(&st))
+            continue;
+        status = history_stat(h, name, h->events.list[q->last->first].rev, &st);
+        q->was_blank = !status && !is_blank(&st);
+    }
+    return status;
+}
+
+/* Whether the last save only completes what the save `x` has done to the same names. A file may be
+ * committed before it is closed: by fsync, under a lock, or while it is appended to. */
 static bool is_completed(const struct inquiry *q, const struct extent *x)
 {
     struct history *h = q->h;
     const struct event *e = &h->events.list[x->first];
+    const bool is_same_file = q->last->file && !strcmp(e->path, q->last->file);
 
     if (q->was_blank)
         return true;
-    if (q->has_met_own || !save_has_same_writer(e, &h->events.list[q->last->first]))
+    if (q->has_met_own)
         return false;
-    return !q->last->file ||
-           (!strcmp(e->path, q->last->file) && may_be_append(h, q->last) && may_be_append(h, x));
+    if (is_same_file && save_goes_on(e))
+        return true;
+    if (!save_has_same_writer(e, &h->events.list[q->last->first]))
+        return false;
+    return !q->last->file || (is_same_file && may_be_append(h, q->last) &&
+                              (!save_is_by_shell(e) || may_be_append(h, x)));
 }
 
 /* The path that is rolled back has to stay. So has the directory of a file that was saved twice. */
@@ -152,10 +187,12 @@ static void sort_name(struct inquiry *q, struct event e, const char *name, bool 
 static int judge_save(struct inquiry *q, const struct extent *x, bool *is_part, bool *is_idle)
 {
     struct history *h = q->h;
-    const bool counts_own = is_completed(q, x);
+    int status = q->has_met_own ? 0 : find_blank(q, x);
+    const bool counts_own = !status && is_completed(q, x);
     struct patch counted = history_patch(h->c, h->path);
-    int status;
 
+    if (status)
+        return status;
     for (size_t i = x->first; i < x->end; i++) {
         const struct event *e = &h->events.list[i];
 

@@ -4,7 +4,7 @@
  *
  * An earlier save may belong to the command of the last one if save_may_share_command says so, also
  * by way of other saves. One of the same files still counts as a change of its own, unless it has
- * left a file missing or empty, or both are parts of one append. */
+ * left a file missing or empty, or the last one has gone on where it has stopped. */
 #ifndef QFS_FS_CMD_FILES_DOUBT_H
 #define QFS_FS_CMD_FILES_DOUBT_H
 

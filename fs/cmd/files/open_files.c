@@ -19,6 +19,11 @@ static const struct path_entry *find(struct side *s, const char *path, struct ve
                : out->entry.listed;
 }
 
+static bool has_same_content(const struct path_entry *a, const struct path_entry *b)
+{
+    return a->size == b->size && a->hash == b->hash;
+}
+
 /* The size has to do for a file that the user may not read. 0 or an errno. */
 static int has_only_grown(const struct version *then, const struct version *now, bool *out)
 {
@@ -48,7 +53,7 @@ static int judge(struct copy *p, struct change *x)
     if (!now || !now->unfinished_ns)
         return 0;
     then = find(&p->source, x->path, &old);
-    if (then && then->size == now->size && then->hash == now->hash)
+    if (then && has_same_content(then, now))
         return 0;
     if (p->undoes)
         x->spared = !changes_have(&p->undoes->k.changes, x->path);
@@ -67,6 +72,26 @@ static int judge(struct copy *p, struct change *x)
                        x->path, p->source_rev);
 }
 
+static int check_old_version(struct copy *p, const struct change *x)
+{
+    struct version old, new;
+    const struct path_entry *then = find(&p->source, x->path, &old);
+    const struct path_entry *now =
+        then && then->unfinished_ns ? find(&p->txn.tree, x->path, &new) : NULL;
+
+    if (!now || p->undoes || has_same_content(then, now))
+        return 0;
+    if (p->c->words[1]) {
+        client_warn("\"%s\" was unfinished at revision %" PRId64 ", and goes back to that", x->path,
+                    p->source_rev);
+        return 0;
+    }
+    return client_fail(p->c,
+                       "nothing was changed: \"%s\" was unfinished at revision %" PRId64
+                       ", so name the revision to go back to, which quorumfs log shows",
+                       x->path, p->source_rev);
+}
+
 int open_files_spare(struct copy *p)
 {
     int status = 0;
@@ -74,9 +99,13 @@ int open_files_spare(struct copy *p)
     for (size_t i = 0; !status && i < p->k.changes.n; i++) {
         struct change *x = &p->k.changes.list[i];
 
-        if (x->type == S_IFREG && x->kind != CHANGE_ADDED && !x->spared &&
-            strcmp(x->path, p->path) != 0 && !save_is_swap_file(x->path))
+        if (x->type != S_IFREG || x->kind == CHANGE_ADDED || x->spared ||
+            save_is_swap_file(x->path))
+            continue;
+        if (strcmp(x->path, p->path) != 0)
             status = judge(p, x);
+        if (!status && !x->spared)
+            status = check_old_version(p, x);
     }
     return status;
 }

@@ -2,7 +2,8 @@
  *
  * A file that was being written at the old revision too, and has only grown since, is a log. Its
  * old version is one that nobody has meant, so it is left alone. So is each such file that --undo
- * has not changed itself. Any other one goes back only if the user names the revision. */
+ * has not changed itself. Any other one goes back only if the user names the revision. That also
+ * holds for a file whose content would be replaced by an unfinished one. */
 #ifndef QFS_FS_CMD_FILES_OPEN_FILES_H
 #define QFS_FS_CMD_FILES_OPEN_FILES_H
 

@@ -55,10 +55,10 @@ bool save_is_for_announcement(const struct event *e)
 /* None of them waits for new work, as a shell or a service does. */
 static bool does_one_job(const struct event *e)
 {
-    return is_by_any(e, (const char *[]){"chgrp", "chmod",    "chown", "cp",    "find", "git",
-                                         "gzip",  "install",  "ln",    "mkdir", "mv",   "patch",
-                                         "rm",    "rmdir",    "rsync", "sed",   "tar",  "tee",
-                                         "touch", "truncate", "unzip", NULL});
+    return is_by_any(e, (const char *[]){"chgrp", "chmod", "chown",   "cp",       "dd",    "find",
+                                         "git",   "gzip",  "install", "ln",       "mkdir", "mv",
+                                         "patch", "rm",    "rmdir",   "rsync",    "sed",   "shred",
+                                         "tar",   "tee",   "touch",   "truncate", "unzip", NULL});
 }
 
 /* One process of rsync removes names and looks after directories. Its child writes the files. Both
@@ -193,19 +193,43 @@ static bool is_plain_call(const struct event *e)
     return !*e->cause && strcmp(e->command, "etcd-client") != 0;
 }
 
+/* `quorumfs put` and `quorumfs rm` are transactions too, but scripts use them like echo and rm. */
+static bool may_be_step(const struct event *e)
+{
+    if (strcmp(e->cause, "txn") != 0)
+        return is_plain_call(e);
+    return is_by_any(e,
+                     (const char *[]){"put", "rm", SAVE_BY_MOUNT "put", SAVE_BY_MOUNT "rm", NULL});
+}
+
+bool save_is_by_shell(const struct event *e)
+{
+    return is_by_any(e, (const char *[]){"ash", "bash", "dash", "fish", "ksh", "sh", "zsh", NULL});
+}
+
 bool save_has_same_writer(const struct event *a, const struct event *b)
 {
     return is_plain_call(a) && is_plain_call(b) && a->has_writer && b->has_writer &&
            a->member == b->member && a->uid == b->uid && a->pid == b->pid;
 }
 
+static const char *token_of(const struct event *e)
+{
+    return strcmp(e->author.name[STORE_AUTHOR_USER], STORE_AUTHOR_TOKEN)
+               ? ""
+               : e->author.name[STORE_AUTHOR_LOGIN];
+}
+
 bool save_may_share_command(const struct event *earlier, const struct event *later)
 {
     if (save_has_same_writer(earlier, later))
         return true;
-    if (!is_plain_call(earlier) || !is_plain_call(later) ||
+    if (!may_be_step(earlier) || !may_be_step(later) ||
         later->time_ns - earlier->time_ns > SAVE_SCRIPT_PAUSE_S * SECOND)
         return false;
-    return !earlier->has_writer || !later->has_writer ||
-           (earlier->member == later->member && earlier->uid == later->uid);
+    if (!earlier->has_writer || !later->has_writer)
+        return true;
+    if (*token_of(earlier) || *token_of(later)) /* it may use any member */
+        return !strcmp(token_of(earlier), token_of(later));
+    return earlier->member == later->member && earlier->uid == later->uid;
 }

@@ -12,6 +12,10 @@
 
 enum { SAVE_SCRIPT_PAUSE_S = 10 }; /* between two programs of one script */
 
+/* With a token, the log names the command that has made a transaction. On a mount it names the
+ * process, so `put` and `rm` call theirs like this, with their own name behind it. */
+#define SAVE_BY_MOUNT "quorumfs-"
+
 struct save {              /* it borrows the strings of its events */
     struct event last;     /* its newest step */
     const char *file;      /* that is saved */
@@ -37,7 +41,8 @@ bool save_is_of_many(const struct event *first, const struct event *last);
 bool save_begins_with(const struct event *first, const struct event *last, const char *file);
 /* Whether both are known to be plain calls of one process. */
 bool save_has_same_writer(const struct event *a, const struct event *b);
-/* Whether they may be plain calls of one command: they are by one process, or one user has made
+bool save_is_by_shell(const struct event *e); /* which runs many commands itself */
+/* Whether they may be steps of one command: they are by one process, or one user has made
  * them on one machine without a longer pause. A writer that the log hides may be anybody. */
 bool save_may_share_command(const struct event *earlier, const struct event *later);
 
