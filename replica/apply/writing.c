@@ -39,6 +39,12 @@ struct past_writers {
     UT_hash_handle hh;
 };
 
+/* The last revision at which the end was still to come. */
+static int64_t last_waiting(const struct span *s)
+{
+    return s->last < s->done ? s->done : s->done - 1;
+}
+
 /* ---- Writers that have ended. All is under the lock. ---- */
 
 static void drop_past(struct writing *w, struct past_writers *p)
@@ -141,7 +147,8 @@ static void follow(struct writing *w, const struct store_change *c)
         o->span.content = c->rev;
     if (goes_on)
         o->session = c->session;
-    else if (c->op == STORE_EV_PUT || c->op == STORE_EV_DELETE || c->op == STORE_WRITER_DONE)
+    else if (c->op == STORE_EV_PUT || c->op == STORE_EV_DELETE || c->op == STORE_EV_RENAME ||
+             c->op == STORE_WRITER_DONE)
         end_open(w, o, c->rev);
 }
 
@@ -163,8 +170,7 @@ static struct replica_version version_in(const struct past_writers *p, int64_t r
         if (rev >= s->first && rev < s->content)
             return (struct replica_version){.unfinished_ns = s->began_ns};
         if (rev >= s->first)
-            return (struct replica_version){.was_finished_later =
-                                                rev <= s->done && s->last < s->done};
+            return (struct replica_version){.was_finished_later = rev <= last_waiting(s)};
     }
     return (struct replica_version){0};
 }

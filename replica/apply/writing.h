@@ -1,4 +1,5 @@
 /* Which versions of files are unfinished: their writer has not asked for the commit, and goes on.
+ * A rename finishes a file as it is then, since that is how programs put a file into use.
  *
  * The store does not keep that (STORE_UNFINISHED), so each machine notes it while it applies the
  * log. It remembers the writers that go on, also over a clean restart, and the last ones that have

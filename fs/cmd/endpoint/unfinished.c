@@ -52,15 +52,6 @@ static void follow_directory(struct unfinished *u, const char *top, const struct
     path_listing_fini(&before);
 }
 
-/* The name never vanishes if a rename replaces its file. */
-static bool is_replaced_by_unfinished(const struct events *all, size_t i)
-{
-    const struct event *e = &all->list[i], *next = e + 1;
-
-    return i + 1 < all->n && next->rev == e->rev && next->is_unfinished && next->old_path &&
-           !strcmp(next->path, e->path);
-}
-
 /* Returns whether the event is passed on. */
 static bool sift_event(struct unfinished *u, const char *top, const struct event *e,
                        struct events *out)
@@ -68,10 +59,6 @@ static bool sift_event(struct unfinished *u, const char *top, const struct event
     const char *was = e->old_path ? e->old_path : e->path;
 
     if (e->is_unfinished) {
-        if (e->old_path && path_is_within(e->old_path, top)) {
-            (void)unfinished_drop(u, e->old_path);
-            events_add_plain(out, e->rev, "delete", e->old_path);
-        }
         if (path_is_within(e->path, top))
             unfinished_add(u, e->path);
         return false;
@@ -90,7 +77,7 @@ void unfinished_sift(struct unfinished *u, const char *top, struct events *event
     for (size_t i = 0; i < events->n; i++) {
         struct event *e = &events->list[i];
 
-        if (is_replaced_by_unfinished(events, i) || !sift_event(u, top, e, &out))
+        if (!sift_event(u, top, e, &out))
             continue;
         events_add(&out, e);
         e->line = NULL;
