@@ -5,6 +5,7 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "replica/apply/late_ends.h"
 #include "replica/member.h"
 #include "store/base/clock.h"
 #include "store/base/log.h"
@@ -91,6 +92,14 @@ static struct open_writer *find_open(const struct writing *w, uint64_t ino)
     return o;
 }
 
+/* Most writers end before any other file changes, and then no watcher can have passed them. */
+static void note_passed(struct writing *w)
+{
+    if (w->fresh)
+        late_ends_await(w->late, w->fresh->ino, w->fresh->span.first);
+    w->fresh = NULL;
+}
+
 /* NULL: there is no room. */
 static struct open_writer *add_open(struct writing *w, uint64_t ino, int64_t first)
 {
@@ -100,15 +109,23 @@ static struct open_writer *add_open(struct writing *w, uint64_t ino, int64_t fir
         return NULL;
     *o = (struct open_writer){.ino = ino, .span = {first, .began_ns = clock_boottime_ns()}};
     HASH_ADD(hh, w->open, ino, sizeof ino, o);
-    if (o->hh.tbl)
-        return o;
-    free(o);
-    return NULL;
+    if (!o->hh.tbl) {
+        free(o);
+        return NULL;
+    }
+    note_passed(w);
+    w->fresh = o;
+    return o;
 }
 
-static void drop_open(struct writing *w, struct open_writer *o)
+/* `until` is as for late_ends_settle. */
+static void drop_open(struct writing *w, struct open_writer *o, int64_t until)
 {
     invariant(w->open);
+    if (o == w->fresh)
+        w->fresh = NULL;
+    else
+        late_ends_settle(w->late, o->ino, until);
     HASH_DEL(w->open, o);
     free(o);
 }
@@ -118,7 +135,7 @@ static void end_open(struct writing *w, struct open_writer *o, int64_t rev)
     o->span.done = rev;
     if (o->span.first < rev)
         keep_span(w, o->ino, &o->span);
-    drop_open(w, o);
+    drop_open(w, o, o->span.content < rev ? last_waiting(&o->span) : 0);
 }
 
 static void end_session(struct writing *w, uint64_t session, int64_t rev)
@@ -135,6 +152,9 @@ static void follow(struct writing *w, const struct store_change *c)
     const bool goes_on = c->op == STORE_EV_PUT && c->is_unfinished;
     struct open_writer *o = find_open(w, c->ino);
 
+    w->rev = c->rev;
+    if (c->op != STORE_WRITER_DONE && o != w->fresh)
+        note_passed(w);
     if (c->op == STORE_WRITER_DONE && !c->ino)
         end_session(w, c->session, c->rev);
     if (!o && goes_on)
@@ -162,8 +182,11 @@ void writing_follow(struct writing *w, const struct store_change *changes, size_
 
 /* ---- Questions ---- */
 
-static struct replica_version version_in(const struct past_writers *p, int64_t rev)
+static struct replica_version past_version(const struct writing *w, uint64_t ino, int64_t rev)
 {
+    const struct past_writers *p;
+
+    HASH_FIND(hh, w->past, &ino, sizeof ino, p);
     for (size_t i = p ? p->n : 0; i-- > 0;) {
         const struct span *s = &p->spans[i];
 
@@ -172,7 +195,7 @@ static struct replica_version version_in(const struct past_writers *p, int64_t r
         if (rev >= s->first)
             return (struct replica_version){.was_finished_later = rev <= last_waiting(s)};
     }
-    return (struct replica_version){0};
+    return (struct replica_version){.was_finished_later = late_ends_have(w->late, ino, rev)};
 }
 
 struct replica_version replica_version_of(struct replica *r, uint64_t ino, int64_t rev)
@@ -180,16 +203,13 @@ struct replica_version replica_version_of(struct replica *r, uint64_t ino, int64
     struct writing *w = &r->applier.writing;
     struct replica_version version = {0};
     const struct open_writer *o;
-    const struct past_writers *p;
 
     pthread_mutex_lock(&w->lock);
     o = find_open(w, ino);
-    if (o && rev >= o->span.first) {
+    if (o && rev >= o->span.first)
         version.unfinished_ns = o->span.began_ns;
-    } else {
-        HASH_FIND(hh, w->past, &ino, sizeof ino, p);
-        version = version_in(p, rev);
-    }
+    else
+        version = past_version(w, ino, rev);
     pthread_mutex_unlock(&w->lock);
     return version;
 }
@@ -206,7 +226,7 @@ void writing_forget(struct writing *w)
 {
     pthread_mutex_lock(&w->lock);
     while (w->open)
-        drop_open(w, w->open);
+        drop_open(w, w->open, w->rev);
     while (w->past)
         drop_past(w, w->past);
     pthread_mutex_unlock(&w->lock);
@@ -214,6 +234,8 @@ void writing_forget(struct writing *w)
 
 void writing_fini(struct writing *w)
 {
+    late_ends_close(w->late); /* first, since the data directory has been given up */
+    w->late = NULL;
     writing_forget(w);
     pthread_mutex_destroy(&w->lock);
 }
@@ -224,6 +246,7 @@ void writing_save(struct writing *w, const char *dir, uint64_t applied)
     struct buf text = {0}, why = {0};
     int err = 0;
 
+    late_ends_flush(w->late);
     for (const struct open_writer *o = w->open; !err && o; o = o->hh.next)
         err = buf_printf(
             &text, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRId64 " %" PRId64 " %" PRId64 "\n",
@@ -239,13 +262,16 @@ void writing_save(struct writing *w, const char *dir, uint64_t applied)
     buf_fini(&text);
 }
 
-void writing_load(struct writing *w, const char *dir, uint64_t applied)
+void writing_load(struct writing *w, const char *dir, uint64_t applied, int64_t rev)
 {
     struct buf text = {0};
     const int err = dir_read_file(dir, WRITERS_FILE, (size_t)OPEN_MAX * LINE_BYTES_MAX, &text);
     char *p = !err && *buf_cstr(&text) ? (char *)text.data : NULL;
 
     pthread_mutex_lock(&w->lock);
+    invariant(!w->late && !w->open);
+    w->late = late_ends_open(dir, rev);
+    w->rev = rev;
     while (p && strtoull(p, &p, 10) == applied && *p == ' ') {
         const uint64_t ino = strtoull(p, &p, 10), session = strtoull(p, &p, 10);
         const int64_t first = strtoll(p, &p, 10);
@@ -257,6 +283,7 @@ void writing_load(struct writing *w, const char *dir, uint64_t applied)
         o->span.content = strtoll(p, &p, 10);
         o->span.last = strtoll(p, &p, 10);
     }
+    note_passed(w);
     pthread_mutex_unlock(&w->lock);
     if (err != QE_NOENT)
         dir_remove_file(dir, WRITERS_FILE);

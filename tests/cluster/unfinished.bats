@@ -39,6 +39,34 @@ await_writer() {
     exits waiter 0
 }
 
+# resumes_with MEMBER REVISION EVENTS
+resumes_with() {
+    rm -f "$S/watch.out"
+    start watch quorumfs watch "$QFS_ROOT/m$1/$T" --since "$2"
+    becomes events "$3" eval "cut -d ' ' -f 2- '$S/watch.out' | sed 's,$T/,,' | xargs"
+    end watch
+}
+
+@test "watch --since gets a file that was held back, also after a stop or a crash of its member" {
+    local held later
+    begin_writing
+    echo 1 >"$M1/$T/passed"
+    held=$(on 1 rev)
+    await_writer
+    wait_until 60 test -e "$M3/$T/passed"
+    member_kill 3
+    end writer
+    exits waiter 0
+    echo 1 >"$M1/$T/next"
+    later=$(on 1 rev)
+    echo 1 >"$M1/$T/last"
+    member_end 2
+    members_start 2 3
+    resumes_with 2 "$held" 'put f put next put last'
+    resumes_with 3 "$held" 'put f put next put last'
+    resumes_with 2 "$later" 'put last'
+}
+
 @test "a file is finished when its writer's daemon has crashed" {
     begin_writing
     await_writer
