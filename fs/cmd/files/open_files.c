@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "fs/cmd/endpoint/unfinished.h"
 #include "fs/cmd/files/save.h"
 
 struct version {
@@ -107,5 +108,38 @@ int open_files_spare(struct copy *p)
         if (!status && !x->spared)
             status = check_old_version(p, x);
     }
+    return status;
+}
+
+static bool stays_unfinished(struct copy *p, const struct change *x)
+{
+    struct version in_tree, in_source;
+    const struct path_entry *now = find(p->k.old, x->path, &in_tree);
+    bool is_same = false;
+
+    return x->kind == CHANGE_CHANGED && now && now->unfinished_ns && !save_is_swap_file(x->path) &&
+           !side_stat(&p->source, x->path, &in_source.entry, &in_source.st) &&
+           !side_content(&in_source.entry, S_IFREG, &p->k.new_bytes) &&
+           !side_has_content(&in_tree.entry, &in_tree.st, &p->k.new_bytes, &is_same) && is_same;
+}
+
+int open_files_check_deliverable(struct copy *p)
+{
+    struct comparison both = {.c = p->c,
+                              .old = p->k.old,
+                              .new = &p->source,
+                              .names_only = true,
+                              .lenient = true,
+                              .is_quiet = true};
+    int status =
+        both.old->listing && unfinished_last(both.old->listing) ? compare(&both, p->path, true) : 0;
+
+    for (size_t i = 0; !status && i < both.changes.n; i++)
+        if (stays_unfinished(p, &both.changes.list[i]))
+            status = client_fail(p->c,
+                                 "nothing was changed: \"%s\" is still being written, so followers "
+                                 "would not take it: let its writer close it, or use --exclude",
+                                 both.changes.list[i].path);
+    compare_fini(&both);
     return status;
 }
