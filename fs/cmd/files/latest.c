@@ -46,13 +46,12 @@ static int echo_pause_s(const struct latest *l)
     return l->echoes < ECHOES_MAX ? 0 : MIN(1 << MIN(l->echoes - ECHOES_MAX, 8), PAUSE_MAX_S);
 }
 
-/* `asked_ns`: when the wait for it began. A change between runs is somebody else's, so it ends the
- * pauses for echoes. */
-static void note_change(struct latest *l, int64_t asked_ns)
+/* A change between runs is somebody else's, so it ends the pauses for echoes. */
+static void note_change(struct latest *l, bool may_be_echo)
 {
     const int64_t now_ns = clock_boottime_ns();
 
-    if (now_ns > l->ended_ns + BURST_MS * MS || asked_ns > l->ended_ns + ECHO_MS * MS)
+    if (!may_be_echo)
         l->echoes = 0;
     l->burst_ns = l->burst_ns ? l->burst_ns : now_ns;
     l->s.until_ns = MAX(MIN(now_ns + QUIET_MS * MS, l->burst_ns + BURST_MS * MS),
@@ -63,12 +62,21 @@ static void note_change(struct latest *l, int64_t asked_ns)
 static void note_outage(struct latest *l)
 {
     l->watched.is_good = false;
-    note_change(l, INT64_MAX);
+    note_change(l, false);
+}
+
+/* The revision tells it also on a slow machine, if the last run has left one. */
+static bool is_near_run(const struct latest *l, const struct events *events)
+{
+    const struct watched *w = &l->watched;
+
+    return clock_boottime_ns() <= l->ended_ns + ECHO_MS * MS ||
+           (events->n && w->ended_rev != INT64_MAX && !events->list[events->n - 1].is_late &&
+            events->list[events->n - 1].rev <= w->ended_rev);
 }
 
 static int await_changes(struct latest *l)
 {
-    const int64_t asked_ns = clock_boottime_ns();
     struct events events = {0};
     const int status = subscription_next(&l->s, &events);
     bool has_changed = watched_has_rung(&l->watched);
@@ -76,7 +84,7 @@ static int await_changes(struct latest *l)
     for (size_t i = 0; i < events.n; i++)
         has_changed = watched_note(&l->watched, &events.list[i]) || has_changed;
     if (has_changed)
-        note_change(l, asked_ns);
+        note_change(l, is_near_run(l, &events));
     if (l->s.is_cut_off)
         note_outage(l);
     events_free(&events);
