@@ -96,19 +96,62 @@ every_way_of_watching() { # HALF REST
 @test "no way of watching acts on the half of a slow, locking writer" { every_way_of_watching half +rest; }
 @test "each way of watching acts when a writer ends without a further change" { every_way_of_watching all ''; }
 
-@test "a copy keeps the old version of a file that is being rewritten, also over a rename" {
+@test "a file that is renamed into place is finished, although its writer keeps it open" {
     echo old >"$D/f"
     each_way by WAY follow follow d WAY.copy --plain
     each_way becomes copy old cat WAY.copy/f
     by mount each watch d --since "$(on 1 rev)"
-    begin_writing "$D/tmp" half +rest
+    begin_writing "$D/tmp" new +more
     mv "$D/tmp" "$D/f"
-    echo 1 >"$D/other"
-    each_way wait_until 60 test -e WAY.copy/other
-    each_way becomes copy old cat WAY.copy/f
+    each_way becomes copy new cat WAY.copy/f
     finish_writing
-    each_way becomes copy half+rest cat WAY.copy/f
-    becomes events "delete $T/d/tmp put $T/d/other put $T/d/f" eval "cut -d ' ' -f 2- mount.each.out | xargs"
+    each_way becomes copy new+more cat WAY.copy/f
+    becomes events "put tmp rename tmp -> f put f" eval \
+        "cut -d ' ' -f 2- mount.each.out | grep -v ^delete | sed 's,$T/d/,,g' | xargs"
+}
+
+files_of() { (cd "$1" && find . -name '..*' -prune -o -type f -printf '%P %m ' -exec cat {} \; | sort | xargs); }
+
+@test "a copy keeps the last finished version over a chmod, and over a rename of its directory" {
+    mkdir "$D/a" && echo old >"$D/a/f" && chmod 644 "$D/a/f"
+    each_way by WAY follow follow d WAY.copy --plain
+    by mount file follow d/a/f file --plain
+    each_way becomes copy 'a/f 644 old' files_of WAY.copy
+    quorumfs follow "$D" stopped --plain --once
+    becomes 'the single file' old cat file
+    begin_writing "$D/a/f" longer ''
+    becomes 'the followers that name it' 4 eval "quorumfs rollout '$D' | grep -c 'a/f\" is still being written'"
+    chmod 610 "$D/a/f"
+    each_way becomes copy 'a/f 600 old' files_of WAY.copy
+    becomes 'the single file' '600 4' stat -c '%a %s' file
+    end mount.file
+    mv "$D/a" "$D/b"
+    each_way becomes copy 'b/f 600 old' files_of WAY.copy
+    quorumfs follow "$D" stopped --plain --once --timeout 1s
+    same 'the copy of a later start' "$(files_of stopped)" 'b/f 600 old'
+    mkdir -p src/b && printf longer >src/b/f && echo 1 >src/other
+    fails_with 'followers would not take it' quorumfs publish src "$D" --wait
+    absent "$D/other"
+    quorumfs publish src "$D" --wait --exclude /b/
+    finish_writing
+    each_way becomes copy 610 stat -c %a WAY.copy/b/f
+    each_way holds WAY.copy/b/f longer
+}
+
+@test "a follower without the history tells the logs of a renamed and of a removed directory apart" {
+    local dirs=("$D"/{a,b,c}) dir
+    for dir in "${dirs[@]}"; do mkdir "$dir" && echo "${dir##*/}" >"$dir/log" && chmod 644 "$dir/log"; done
+    quorumfs follow "$T/d" copy --plain --once --token-file read
+    run_program writer python3 -c '
+import signal, sys
+logs = [open(name + "/log", "ab", 0) for name in sys.argv[1:]]
+for log in logs:
+    log.write(b"more")
+signal.pause()' "${dirs[@]}"
+    for dir in "${dirs[@]}"; do wait_until 60 eval "quorumfs get '$dir/log' | grep more"; done
+    rm -r "$D/a" && mv "$D/b" "$D/moved"
+    by read follow follow d copy --plain
+    becomes copy 'c/log 644 c moved/log 644 b' files_of copy
 }
 
 @test "a follower with a delay does not report an unfinished change as taken" {

@@ -14,7 +14,7 @@ bool attempt_keeps_built(const struct follower *f)
     return !f->plain.c && f->opt.reload.command && built_exists(&f->mirror);
 }
 
-/* ---- Unfinished files. The copy keeps what it has of them. ---- */
+/* ---- Unfinished files. The copy keeps the content that it has of them. ---- */
 
 /* A side in .quorum/at knows nothing of writers, so the member is asked. */
 static int find_unfinished(struct follower *f, int64_t rev, const struct path_listing *names,
@@ -46,7 +46,7 @@ static bool brings_file(const struct change *x)
     return x->type == S_IFREG && x->kind != CHANGE_REMOVED;
 }
 
-static int skip_unfinished(struct follower *f, int64_t rev, struct attempt *a)
+static int skip_unfinished(struct follower *f, int64_t rev, struct attempt *a, bool needs_stand_ins)
 {
     struct changes *changes = &a->k.changes;
     struct path_listing names = {0};
@@ -58,6 +58,8 @@ static int skip_unfinished(struct follower *f, int64_t rev, struct attempt *a)
                 path_listing_add(&names, &(struct path_entry){.path = changes->list[i].path}));
     status = find_unfinished(f, rev, &names, a);
     path_listing_fini(&names);
+    if (!status && needs_stand_ins)
+        status = finished_find_stand_ins(f, rev, a);
     for (struct change *x = changes->list; a->unfinished.n && x < changes->list + changes->n; x++)
         x->spared = x->spared || a->one_file.n ||
                     (brings_file(x) && path_listing_find(&a->unfinished, x->path));
@@ -92,7 +94,8 @@ static int wrap_file(struct follower *f, struct attempt *a, const struct side_en
     return 0;
 }
 
-static int open_tree(struct follower *f, int64_t rev, enum attempt_kind kind, struct attempt *a)
+static int open_tree(struct follower *f, int64_t rev, enum attempt_kind kind,
+                     const struct path_listing *stand_ins, struct attempt *a)
 {
     struct source *s = f->source;
     int status = s->kind->open(s, rev, source_compares_all(s), &a->new), error;
@@ -102,8 +105,8 @@ static int open_tree(struct follower *f, int64_t rev, enum attempt_kind kind, st
 
     if (status)
         return status;
-    if (kind == ATTEMPT_FINISHED)
-        finished_substitute(s, rev, &a->new);
+    if (kind == ATTEMPT_FINISHED || stand_ins)
+        finished_substitute(s, kind == ATTEMPT_FINISHED ? rev : 0, stand_ins, &a->new);
     error = side_stat(&a->new, s->path, &e, &st);
     if (error && error != ENOENT)
         return compare_unreadable(&a->k, &a->new, s->path, error);
@@ -172,8 +175,9 @@ static bool narrows_group(const struct follower *f)
            (geteuid() == 0 || stat(f->c->words[1], &st) || !(st.st_mode & S_ISGID));
 }
 
+/* Without `stand_ins` it looks for those that are needed. */
 static int compare_revision(struct follower *f, int64_t rev, enum attempt_kind kind,
-                            struct attempt *a)
+                            const struct path_listing *stand_ins, struct attempt *a)
 {
     struct source *s = f->source;
     struct side_entry e;
@@ -196,16 +200,16 @@ static int compare_revision(struct follower *f, int64_t rev, enum attempt_kind k
         .c = f->c, .old = &a->old, .new = &a->new, .owners = true, .plain = true};
     if (!source_compares_all(s) && side_stat(&a->old, s->path, &e, &st)) {
         source_forget_touched(s, true);
-        return compare_revision(f, rev, kind, a);
+        return compare_revision(f, rev, kind, stand_ins, a);
     }
-    status = kind == ATTEMPT_HELD ? hold_open(f, &a->new) : open_tree(f, rev, kind, a);
+    status = kind == ATTEMPT_HELD ? hold_open(f, &a->new) : open_tree(f, rev, kind, stand_ins, a);
     if (!status)
         status = source_compares_all(s) ? compare(&a->k, s->path, true)
                                         : patch_compare(&s->touched, &a->k);
     if (!status && kind != ATTEMPT_HELD && !a->one_file.n)
         skip_swap_files(&a->k.changes);
     if (!status && kind != ATTEMPT_HELD)
-        status = skip_unfinished(f, rev, a);
+        status = skip_unfinished(f, rev, a, !stand_ins);
     if (!status && kind != ATTEMPT_HELD && s->kind->keep_vanished)
         s->kind->keep_vanished(s, &a->new, &a->k.changes);
     if (!status && kind != ATTEMPT_TO_HOLD && source_compares_all(s) && attempt_keeps_built(f))
@@ -217,11 +221,30 @@ static int compare_revision(struct follower *f, int64_t rev, enum attempt_kind k
     return status;
 }
 
+/* Only a listing can take stand-ins, and that has all of the path. */
+static int compare_finished(struct follower *f, int64_t rev, enum attempt_kind kind,
+                            struct attempt *a)
+{
+    int status = compare_revision(f, rev, kind, NULL, a);
+    struct path_listing stand_ins = a->stand_ins, unfinished = a->unfinished;
+
+    if (status || !stand_ins.n)
+        return status;
+    a->stand_ins = a->unfinished = (struct path_listing){0};
+    attempt_fini(a);
+    source_forget_touched(f->source, true);
+    status = compare_revision(f, rev, kind, &stand_ins, a);
+    path_listing_fini(&stand_ins);
+    path_listing_fini(&a->unfinished);
+    a->unfinished = unfinished;
+    return status;
+}
+
 /* While DIR is watched, the rounds do not look for edits of the hidden copy. That has to be made up
  * for before all of that copy is installed. */
 int attempt_compare(struct follower *f, int64_t rev, enum attempt_kind kind, struct attempt *a)
 {
-    const int status = compare_revision(f, rev, kind, a);
+    const int status = compare_finished(f, rev, kind, a);
 
     if (status || !f->plain.watch.is_on || is_small(&f->plain, &a->k.changes))
         return status;
@@ -230,7 +253,7 @@ int attempt_compare(struct follower *f, int64_t rev, enum attempt_kind kind, str
         return 0;
     attempt_fini(a);
     source_forget_touched(f->source, true);
-    return compare_revision(f, rev, kind, a);
+    return compare_finished(f, rev, kind, a);
 }
 
 /* The tree is the same after a removal and after the rollback of a new file. So the log has to say
@@ -259,4 +282,5 @@ void attempt_fini(struct attempt *a)
     side_close(&a->new);
     path_listing_fini(&a->one_file);
     path_listing_fini(&a->unfinished);
+    path_listing_fini(&a->stand_ins);
 }

@@ -27,6 +27,7 @@ struct follower {
     bool owes_reload;     /* the good copy is back, and its reload has failed */
     bool awaits_writer;   /* `next_ns` is when the wait for an unfinished file ends */
     const char *lacked;   /* for --once: a file whose last finished version cannot be had */
+    uint64_t said_held;   /* a hash of the last unfinished file that the log has named */
     int64_t reported_ns;
     int64_t started_ns;
     int64_t owed_ns;     /* since when it owes that */
@@ -43,7 +44,8 @@ struct attempt {
     struct side old, new;
     struct comparison k;
     struct path_listing one_file;
-    struct path_listing unfinished; /* the files whose changes were left out */
+    struct path_listing unfinished; /* the files whose newest contents were left out */
+    struct path_listing stand_ins;  /* see finished.h */
 };
 
 enum attempt_kind {

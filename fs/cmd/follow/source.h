@@ -30,6 +30,7 @@ struct source {
     struct patch touched;                /* since the good copy */
     size_t n_touched;                    /* SOURCE_TOUCHED_MAX: all has to be compared */
     struct unfinished unfinished;        /* files whose writer's end is news */
+    struct path_listing lately;          /* those that were unfinished since the last good round */
     int64_t retry_ns;                    /* the pause after a failure, before the next `begin` */
     const volatile sig_atomic_t *ending; /* not 0: a signal has asked for the end */
     int wake_fd;                         /* readable if that signal comes during `await` */
@@ -39,7 +40,7 @@ struct source {
     bool is_hopeless; /* `begin` has failed by the arguments, so no later one can work */
 };
 
-enum { SOURCE_TOUCHED_MAX = 100000 };
+enum { SOURCE_TOUCHED_MAX = 100000, SOURCE_LATELY_MAX = 10000 };
 
 struct source_kind {
     /* Finds the path, at the start and after each failure. `runs`: the revision of the good copy.
@@ -82,8 +83,9 @@ static inline void source_touch(struct source *s, const char *path, const char *
                     &(struct event){.what = "put", .path = path, .old_path = old_path});
 }
 
-/* `began_ns` counts for a file that is new here. */
-static inline void source_note_unfinished(struct source *s, const char *path, int64_t began_ns)
+/* `began_ns` counts for a file that is new here. NULL: such a file is not awaited. */
+static inline struct path_entry *source_note_unfinished(struct source *s, const char *path,
+                                                        int64_t began_ns)
 {
     struct path_entry *file = save_is_swap_file(path) && strcmp(path, s->path) != 0
                                   ? NULL
@@ -91,6 +93,16 @@ static inline void source_note_unfinished(struct source *s, const char *path, in
 
     if (file && !file->unfinished_ns)
         file->unfinished_ns = began_ns;
+    if (file && s->lately.n < SOURCE_LATELY_MAX)
+        client_memory(path_listing_put(&s->lately, file));
+    return file;
+}
+
+static inline void source_forget_lately(struct source *s)
+{
+    path_listing_fini(&s->lately);
+    for (size_t i = 0; i < s->unfinished.files.n; i++)
+        client_memory(path_listing_add(&s->lately, &s->unfinished.files.list[i]));
 }
 
 static inline void source_forget_touched(struct source *s, bool compares_all)
