@@ -208,10 +208,14 @@ basic() {
 }
 
 ci() {
-    prepare
     trap wait EXIT
-    build_release & # it has the processors while downloads wait
+    # Compilers have the processors while downloads wait. The second build of asan gives the verdict.
+    build asan >/dev/null 2>&1 &
+    local early=$!
+    prepare
+    build_release &
     local release=$!
+    wait "$early" || true
     build quick
     build asan
     # The guest's test reports a failure of these two.
