@@ -49,7 +49,8 @@ leak() {
     write_on 1 "$T/app/secret" "${MARKER}first"
     for ((i = 0; i < ${#ways[@]} + $(rounds_of 5 100); i++)); do
         way=${ways[i < ${#ways[@]} ? (i + QFS_SEED) % ${#ways[@]} : RANDOM % ${#ways[@]}]}
-        cd "$QFS_ROOT/m$((RANDOM % 3 + 1))/$T" && "$way" "$MARKER$i" >/dev/null || fail "$way"
+        cd "$QFS_ROOT/m$((RANDOM % 3 + 1))/$T" || return 1
+        "$way" "$MARKER$i" >/dev/null || fail "$way"
         echo "other $i" >other/file
     done
     cd "$S" && rm "$M1/$T/app/secret" && write_on 1 "$T/app/secret" harmless && caught_up r1
@@ -125,7 +126,7 @@ is_gone_everywhere() {
 
 @test "a wiped version is refused by every way in, and the good one can come back" {
     local file=$M1/$T/app/secret good bad
-    quorumfs token create "$T" --read "$T" --publish "$T" --history "$T" --mount "$M1" >token
+    quorumfs token create "$T" --read "$T" --publish "$T" --history "$T" --mount "$M1" >line
     write_on 1 "$T/app/secret" good && good=$(on 1 rev)
     write_on 1 "$T/app/secret" "$MARKER" && bad=$(on 1 rev)
     write_on 1 "$T/app/secret" good
@@ -133,13 +134,13 @@ is_gone_everywhere() {
     write_on 1 "$T/app/secret" newer
 
     ends_with 1 'was wiped' quorumfs get "$file" --at "$bad"
-    ends_with 1 'was wiped' quorumfs get "$T/app/secret" --at "$bad" --token-file token
+    ends_with 1 'was wiped' quorumfs get "$T/app/secret" --at "$bad" --token-file line
     fails_with 'was wiped' quorumfs get -r "$M1/$T" --at "$bad"
     fails_with 'was wiped' quorumfs rollback "$file" "$bad"
     fails_with 'was wiped' quorumfs rollback "$M1/$T" "$bad"
-    fails_with 'was wiped' quorumfs rollback "$T/app" "$bad" --token-file token
+    fails_with 'was wiped' quorumfs rollback "$T/app" "$bad" --token-file line
     fails_with 'wiped' quorumfs diff "$good..$bad" "$file"
-    fails_with 'wiped' quorumfs diff "$good..$bad" "$T/app" --token-file token
+    fails_with 'wiped' quorumfs diff "$good..$bad" "$T/app" --token-file line
     fails_with 'wiped' quorumfs publish "$M1/.quorum/at/$bad/$T/app" "$M1/$T/other"
     quorumfs log -p "$file" | grep wiped
     for mount in "$M2" "$QFS_ROOT/mr1"; do
@@ -183,7 +184,7 @@ is_gone_everywhere() {
     local before
     write_on 1 "$T/app/secret" "$MARKER"
     write_on 1 "$T/app/secret" harmless
-    quorumfs token create "$T" --publish "$T" --mount "$M1" >token
+    quorumfs token create "$T" --publish "$T" --mount "$M1" >line
     before=$(on 1 rev)
     fails_with 'PATH' quorumfs wipe --mount "$M1"
     fails_with 'PATH' quorumfs wipe '' --mount "$M1"
@@ -191,7 +192,7 @@ is_gone_everywhere() {
         fails_with 'is the whole tree' quorumfs wipe "$path"
     done
     fails_with 'root' as_user wipe "$M1/$T/app/secret"
-    fails_with 'token-file' quorumfs wipe "$T/app/secret" --token-file token
+    fails_with 'token-file' quorumfs wipe "$T/app/secret" --token-file line
     ends_with 1 'no old content' eval "quorumfs wipe -n '$M1/$T/app/typo' >/dev/null"
     run on_terminal "'$QUORUMFS' wipe '$M1/$T/app/secret'" <<<n
     [[ $status != 0 && $output == *'1 old version to wipe, for good.'* ]]

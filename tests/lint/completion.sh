@@ -29,9 +29,9 @@ lines=('' he 'help mo' 'mount da' 'mount --reads ' 'mount --reads=lo' 'mount -o 
 mapfile -t became < <(sed 's/ *$//' "$tmp/lines")
 [ ${#became[@]} = ${#lines[@]} ] || { cat "$tmp/log"; echo "${#became[@]} lines of ${#lines[@]} were completed"; exit 1; }
 
-wanted=('announce backup check compact config control diff follow get help init invite join lease lock log ls member migrate mount move-leader protect publish put restore rm rollback rollout serve status stop token version wait watch' help 'help mount move-leader' 'mount data' 'mount --reads cached leased linearizable local' 'mount --reads=local'
+wanted=('announce backup check compact config control diff follow get help init invite join lease lock log ls member migrate mount move-leader protect publish put restore rm rollback rollout serve status stop token version wait watch wipe' help 'help mount move-leader' 'mount data' 'mount --reads cached leased linearizable local' 'mount --reads=local'
     'mount -o ro,reads=local,insecure=no yes' 'mount --tls-ca cert' 'init data --quota 2G'
-    [11]='log --follow --json --last --mount --no-pager --patch --revisions --saves --since --token-file --via' 'publish -n cert' 'check cert' 'log --json cert' 'lock db -- ls cert'
+    [11]='log --admin --follow --json --last --mount --no-pager --patch --revisions --saves --since --token-file --via' 'publish -n cert' 'check cert' 'log --json cert' 'lock db -- ls cert'
     'join data --join-file cert' 'member add --read-only --reader --reads' 'stop --end-holders --keep-mount --mount' 'publish --undo cert'
     'init data --closed no yes' 'member remove rotate-key' 'member add --uses'
     'token revoke rotate' 'config set log-level debug' 'member add -o cert'

@@ -97,10 +97,10 @@ logs() { wait_until 30 grep -E -- "$1" "$M1.log"; }
     make_token --publish "$T"
     quorumfs config set quota 1M --mount "$M1"
     head -c 800000 /dev/zero | stranger put "$T/a" --token-file line
-    head -c 170000 /dev/zero >more
-    fails_with 'last tenth of the quota' stranger put "$T/b" --token-file line <more
-    fails_with 'last tenth of the quota' stranger publish more "$T/b" --token-file line
-    cp more "$M1/$T/b"
+    head -c 170000 /dev/zero >rest
+    fails_with 'last tenth of the quota' stranger put "$T/b" --token-file line <rest
+    fails_with 'last tenth of the quota' stranger publish rest "$T/b" --token-file line
+    cp rest "$M1/$T/b"
     echo small | stranger put "$T/b" --token-file line
     stranger rm "$T/a" --token-file line
     quorumfs config set quota 2G --mount "$M1"

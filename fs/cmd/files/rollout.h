@@ -33,8 +33,19 @@ int rollout_begin(struct client *c, const char *path, const struct trust *trust,
 int rollout_await(struct rollout *r, struct patience *patience, int64_t rev, bool is_new,
                   int64_t timeout_ns);
 
+/* NULL: none of the followers that decide is in that state, and with `or_other` no other one. */
+const struct follower_report *rollout_first_in(const struct rollout *r, enum follower_state state,
+                                               bool or_other);
+
+/* ---- rollout_print.c ---- */
+
+/* Appends the revision, and how many followers are in each state. */
+void rollout_put_counts(const struct rollout *r, struct buf *out);
 /* Prints one line. */
 void rollout_print(const struct rollout *r);
+/* Prints that line, and one for each follower that has failed or warns. */
+void rollout_print_failures(const struct rollout *r);
+void rollout_print_table(const struct rollout *r);
 struct json_object *rollout_json(const struct rollout *r);
 
 #endif

@@ -1,4 +1,4 @@
-#include "store/read/dates.h"
+#include "store/state/dates.h"
 
 #include "store/base/units.h"
 
