@@ -116,6 +116,6 @@ type_in() {
 
 @test "a hint quotes a mount point, and is not folded on a narrow terminal" {
     bind_to "$S/a long name of a mount point"
-    on_terminal "stty cols 40; '$QUORUMFS' compact --wipe --mount '${bound[0]}'" >said
+    on_terminal "stty cols 40; '$QUORUMFS' compact --wipe --mount '${bound[0]}'" >said <<<y
     grep -F "quorumfs status '${bound[0]}' --wait" said || fail "$(<said)"
 }

@@ -30,7 +30,7 @@ create() { token create "$T" -o token "$@" && chown 54321 token; }
     echo 2 >src/conf
     stranger publish src "$T/nginx" --wait --undo
     same copy "$(cat live/conf "$M1/$T/nginx/conf" | xargs)" '2 2'
-    stranger log --last 1 | grep -F "token $T via "
+    stranger log --last 1 | grep -F "token $T from 127.0.0.1 via "
     ends_with 1 "lacks the right --read for \"$T/db/password\"" stranger get "$T/db/password"
     ends_with 1 'older than the token may see' stranger get "$T/nginx/conf" --at 1
     ends_with 1 'lacks the right --backup' stranger backup b.db

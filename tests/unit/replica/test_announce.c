@@ -54,6 +54,11 @@ int __wrap_replica_accepts(struct replica *r, const struct store_op *op)
     return 0;
 }
 
+bool __wrap_replica_tokens_may_add(struct replica *r, int64_t bytes)
+{
+    return true;
+}
+
 uint64_t __wrap_replica_new_ino(struct replica *r, enum store_kind kind)
 {
     return kit_ino(&kit, kind);
