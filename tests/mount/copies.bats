@@ -25,10 +25,21 @@ bsd_tar() { bsdtar -cf - -C "${1%/*}" "${1##*/}" | tar -xO; }
 gnu_cpio() { (cd "${1%/*}" && cpio --quiet -oH ustar <<<"${1##*/}") | tar -xO; }
 rsync_it() { rsync -I "$1" "$S/copy" && cat "$S/copy"; }
 
+# is_copy_of FILE COPY: each snapshot has the record of the one before it, so no two are equal.
+is_copy_of() {
+    if [[ $1 != *.db ]]; then
+        cmp "$2" <(cat "$1")
+        return
+    fi
+    within 60 "$QUORUMFS" check "$2" | grep -q "revision $(rev)\b" || return 1
+    same size "$(stat -c %s "$2")" \
+        "$(sqlite3 "file:$2?immutable=1" 'SELECT page_size * page_count FROM pragma_page_size, pragma_page_count')"
+}
+
 is_whole() { # is_whole FILE COMMAND...
     "${@:2}" "$1" >"$S/seen"
     [ -s "$S/seen" ] || fail "$1 by ${*:2} is empty"
-    cmp "$S/seen" <(cat "$1") || fail "$1 by ${*:2}"
+    is_copy_of "$1" "$S/seen" || fail "$1 by ${*:2}"
 }
 
 @test "snapshot.db and archives are whole, also for programs that go by the size" {
@@ -48,8 +59,8 @@ is_whole() { # is_whole FILE COMMAND...
         for (int i = 1; i < a.length; i++) Files.copy(Path.of(a[i]), Path.of(a[0] + i)); } }' \
         >"$S/Copy.java"
     java "$S/Copy.java" "$S/copy" "${copies[@]}"
-    cmp "$S/copy1" <(cat "${copies[0]}")
-    cmp "$S/copy2" <(cat "${copies[1]}")
+    is_copy_of "${copies[0]}" "$S/copy1"
+    is_copy_of "${copies[1]}" "$S/copy2"
 }
 
 # bats test_tags=slow
@@ -60,7 +71,7 @@ is_whole() { # is_whole FILE COMMAND...
         grep -q 'Stale file handle' "$S/said"
         grep -q 'has grown' "$Q/why"
         copier to_the_end "$file" "$grow" >"$S/seen"
-        cmp "$S/seen" <(cat "$file")
+        is_copy_of "$file" "$S/seen"
     done
     # A buffered reader asks for more than it wants, and this file grows by less than its buffer.
     fails_with 'Stale file handle' copier by_tarfile "${copies[1]}" "echo >$T/d/small"

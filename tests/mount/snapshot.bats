@@ -98,9 +98,11 @@ refused() { # refused TEXT ARG...: one line that says so, and nothing is made
     local size
     size=$(stat -L -c %s /proc/self/fd/8)
     same "bytes" "$(wc -c <&8)" "$size"
-    cat "$Q/snapshot.db" >"$S/b.db"
+    exec 8<"$Q/snapshot.db"
+    python3 -c 'import os; os.write(1, os.pread(8, 8192, 4096))' >"$S/blocks"
+    cat <&8 >"$S/b.db"
     same "magic" "$(head -c 15 "$S/b.db")" 'SQLite format 3'
-    same "blocks" "$(dd if="$Q/snapshot.db" bs=4096 skip=1 count=2 status=none | sha256sum)" "$(dd if="$S/b.db" bs=4096 skip=1 count=2 status=none | sha256sum)"
+    same "blocks" "$(sha256sum <"$S/blocks")" "$(dd if="$S/b.db" bs=4096 skip=1 count=2 status=none | sha256sum)"
     same "mode" "$(stat -c '%a %U %F' "$Q/snapshot.db")" '600 root regular file'
 }
 

@@ -35,7 +35,7 @@ teardown() { leave_token_test; }
 revision() { timeout 30 cat "$M1/.quorum/revision"; }
 saves() { quorumfs log --saves "$D" "$@"; }
 # Leaves out what differs from run to run.
-plain() { tr -d '\r' | sed -E 's/  20[^ ]*.*, ([a-z]+)\[[0-9]+\]/ \1/'; }
+plain() { tr -d '\r' | sed -E 's/  20[^ ]*.*, ([a-z-]+)\[[0-9]+\]/ \1/'; }
 
 # by WAY COMMAND ARGUMENT...: for the directory of the test.
 by() {
@@ -115,7 +115,7 @@ revision $((began + 3)) chmod
 revision $((began + 2)) mv
   to undo it and all later changes, roll back to $((began + 1))
     rename   $T/conf/b -> $T/conf/d
-revision $((began + 1)) quorumfs  (txn)
+revision $((began + 1)) quorumfs-put  (txn)
   to undo it and all later changes, roll back to $began
     # why
     put      $T/conf/.x.swp"
