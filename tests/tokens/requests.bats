@@ -50,7 +50,7 @@ check() { within 300 python3 -B "$BATS_TEST_DIRNAME/token_requests.py" "$1" "$M1
     quorumfs config set quota 1M --mount "$M1"
     run quorumfs publish src "$T/nginx" --token-file token
     quorumfs config set quota 2G --mount "$M1"
-    same said "$status $output" '1 quorumfs: nothing was changed: quota reached'
+    same said "$status $output" '1 quorumfs: nothing was changed: quota reached: access tokens cannot fill the last tenth of the quota: remove files, or raise the setting quota'
 }
 
 @test "a change that is sent again does not commit again" { check repetition; }

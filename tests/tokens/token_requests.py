@@ -77,7 +77,7 @@ def rights() -> None:
     # The present state has only the fields that a follower is sent.
     entries = wire.texts(wire.unpack(old.request(wire.list_text(TOP))[1]), 1)
     assert max(number for e in entries for number, _ in wire.unpack(e)) == 7
-    assert len(publisher.request(b"read status\n")[1].splitlines()) == 5
+    assert len(publisher.request(b"read status\n")[1].splitlines()) == 6
 
 
 def entries() -> None:
