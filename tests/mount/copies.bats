@@ -28,8 +28,8 @@ rsync_it() { rsync -I "$1" "$S/copy" && cat "$S/copy"; }
 # is_copy_of FILE COPY: each snapshot has the record of the one before it, so no two are equal.
 is_copy_of() {
     if [[ $1 != *.db ]]; then
-        cmp "$2" <(cat "$1")
-        return
+        cmp "$2" <(cat "$1") || return 1
+        return 0
     fi
     within 60 "$QUORUMFS" check "$2" | grep -q "revision $(rev)\b" || return 1
     same size "$(stat -c %s "$2")" \
