@@ -79,7 +79,9 @@ static void write_both(struct kit *k, uint64_t a, uint64_t b, int i)
 
     assert_int_equal(kit_ops(k, ops, 2), 0);
     k->acked = k->seq;
-    assert_int_equal(store_maintain(k->s, 2, false, &more), 0);
+    do /* as store.h demands: a reader that gets no processor can put a checkpoint off */
+        assert_int_equal(store_maintain(k->s, 2, false, &more), 0);
+    while (store_wal_full(k->s));
     if (i % 500 == 499)
         assert_int_equal(kit_compact(k, k->res.rev - 100), 0);
 }
