@@ -16,7 +16,7 @@ enum {
     OPEN_MAX = 100000, /* further files count as finished */
     PAST_MAX = 16384,
     PAST_OF_FILE_MAX = 64,
-    LINE_BYTES_MAX = 6 * 21,
+    LINE_BYTES_MAX = 8 * 21,
 };
 
 struct span { /* what one writer has done to a file, in revisions */
@@ -25,6 +25,7 @@ struct span { /* what one writer has done to a file, in revisions */
     int64_t last;    /* the last event of the file */
     int64_t done;    /* the newest one when the writer was done */
     int64_t began_ns;
+    struct origin origin;
 };
 
 struct open_writer {
@@ -147,6 +148,16 @@ static void end_session(struct writing *w, uint64_t session, int64_t rev)
     }
 }
 
+static void note_origin(struct span *s, const struct store_change *c)
+{
+    if (c->made != STORE_MADE_NOTHING)
+        s->origin = (struct origin){ORIGIN_NONE, 0};
+    else if (c->grown_from < 0 && s->origin.kind == ORIGIN_PREFIX)
+        s->origin = (struct origin){};
+    else if (c->grown_from >= 0 && !s->content)
+        s->origin = (struct origin){ORIGIN_PREFIX, (uint64_t)c->grown_from};
+}
+
 static void follow(struct writing *w, const struct store_change *c)
 {
     const bool goes_on = c->op == STORE_EV_PUT && c->is_unfinished;
@@ -161,6 +172,8 @@ static void follow(struct writing *w, const struct store_change *c)
         o = add_open(w, c->ino, c->rev);
     if (!o)
         return;
+    if (goes_on)
+        note_origin(&o->span, c);
     if (c->op != STORE_WRITER_DONE)
         o->span.last = c->rev;
     if (c->op == STORE_EV_PUT || c->op == STORE_EV_DELETE)
@@ -182,6 +195,11 @@ void writing_follow(struct writing *w, const struct store_change *changes, size_
 
 /* ---- Questions ---- */
 
+static struct replica_version unfinished_version(const struct span *s)
+{
+    return (struct replica_version){.unfinished_ns = s->began_ns, .origin = s->origin};
+}
+
 static struct replica_version past_version(const struct writing *w, uint64_t ino, int64_t rev)
 {
     const struct past_writers *p;
@@ -191,7 +209,7 @@ static struct replica_version past_version(const struct writing *w, uint64_t ino
         const struct span *s = &p->spans[i];
 
         if (rev >= s->first && rev < s->content)
-            return (struct replica_version){.unfinished_ns = s->began_ns};
+            return unfinished_version(s);
         if (rev >= s->first)
             return (struct replica_version){.was_finished_later = rev <= last_waiting(s)};
     }
@@ -201,15 +219,12 @@ static struct replica_version past_version(const struct writing *w, uint64_t ino
 struct replica_version replica_version_of(struct replica *r, uint64_t ino, int64_t rev)
 {
     struct writing *w = &r->applier.writing;
-    struct replica_version version = {0};
+    struct replica_version version;
     const struct open_writer *o;
 
     pthread_mutex_lock(&w->lock);
     o = find_open(w, ino);
-    if (o && rev >= o->span.first)
-        version.unfinished_ns = o->span.began_ns;
-    else
-        version = past_version(w, ino, rev);
+    version = o && rev >= o->span.first ? unfinished_version(&o->span) : past_version(w, ino, rev);
     pthread_mutex_unlock(&w->lock);
     return version;
 }
@@ -240,7 +255,7 @@ void writing_fini(struct writing *w)
     pthread_mutex_destroy(&w->lock);
 }
 
-/* A line has the position, the inode, the session, and three revisions of the span. */
+/* A line has the position, the inode, the session, three revisions of the span, and the origin. */
 void writing_save(struct writing *w, const char *dir, uint64_t applied)
 {
     struct buf text = {0}, why = {0};
@@ -248,9 +263,11 @@ void writing_save(struct writing *w, const char *dir, uint64_t applied)
 
     late_ends_flush(w->late);
     for (const struct open_writer *o = w->open; !err && o; o = o->hh.next)
-        err = buf_printf(
-            &text, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRId64 " %" PRId64 " %" PRId64 "\n",
-            applied, o->ino, o->session, o->span.first, o->span.content, o->span.last);
+        err = buf_printf(&text,
+                         "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRId64 " %" PRId64 " %" PRId64
+                         " %" PRIu32 " %" PRIu64 "\n",
+                         applied, o->ino, o->session, o->span.first, o->span.content, o->span.last,
+                         o->span.origin.kind, o->span.origin.size);
     if (!err && text.len)
         err = dir_write_file(dir, WRITERS_FILE, text.data, text.len, &why);
     if (err)
@@ -282,6 +299,8 @@ void writing_load(struct writing *w, const char *dir, uint64_t applied, int64_t 
         o->session = session;
         o->span.content = strtoll(p, &p, 10);
         o->span.last = strtoll(p, &p, 10);
+        o->span.origin.kind = (uint32_t)strtoul(p, &p, 10);
+        o->span.origin.size = strtoull(p, &p, 10);
     }
     note_passed(w);
     pthread_mutex_unlock(&w->lock);

@@ -6,12 +6,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "replica/common/origin.h"
+
 struct path_entry {
     char *path; /* owned; from the root of the tree */
     uint32_t mode, uid, gid;
     uint64_t size, hash;   /* of the content; a directory has 0 */
     uint8_t *content;      /* owned; NULL: it is not here. A link always has it */
     int64_t unfinished_ns; /* as in struct replica_version, by this machine's clock */
+    struct origin origin;  /* likewise */
     union {
         struct { /* on a member */
             uint64_t ino;

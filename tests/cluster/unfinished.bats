@@ -35,6 +35,9 @@ await_writer() {
     member_end 2
     members_start 2
     await_writer
+    quorumfs compact "$(on 1 rev)" --mount "$M1"
+    quorumfs follow "$M2/$T" copy --once --timeout 1s # it still knows that the file is new
+    absent copy/f
     end writer
     exits waiter 0
 }

@@ -59,7 +59,6 @@ handled() { grep -v ping "$S/$1.out" | xargs; }
 
 every_way_of_watching() { # HALF REST
     local file=$D/f
-    local -x QUORUMFS_TEST_WRITER_PATIENCE=3600
     each_way by WAY each watch d -- sh -c 'echo "${QUORUMFS_PATH##*/}=$(cat "$0/$QUORUMFS_PATH")"' "$M1"
     each_way by WAY wait wait d/f
     each_way by WAY follow follow d WAY.copy
@@ -187,16 +186,38 @@ signal.pause()' "${dirs[@]}"
     each_way ends_in WAY.latest 1
 }
 
-@test "nor does it hold up wait, be that started before it or afterwards" {
-    local -x QUORUMFS_TEST_WRITER_PATIENCE=1
-    each_way by WAY early wait d/pid
-    each_way by WAY other wait d/pid --value 12
+@test "wait takes such a file only with --unfinished, be that started before it or afterwards" {
+    each_way by WAY early wait d/pid --unfinished
+    each_way by WAY other wait d/pid --unfinished --value 12
     begin_writing "$D/pid" 123 ''
-    each_way by WAY late wait d/pid --value 123
-    each_way says WAY.early 'is still being written'
+    each_way by WAY late wait d/pid --unfinished --value 123
+    each_way by WAY plain wait d/pid --timeout 1s
     each_way exits WAY.early 0
     each_way exits WAY.late 0
+    each_way exits WAY.plain 75
+    each_way says WAY.plain 'give --unfinished'
     each_way absent WAY.other.exit
+}
+
+@test "follow --once needs no history beside open logs" {
+    local name way
+    echo 1 >"$D/conf" && : >"$D/empty" && echo old >"$D/log" && seq 100000 | tee large >"$D/large"
+    run_program writer python3 -c '
+import signal, sys
+logs = [open(name, "ab", 0) for name in sys.argv[1:]]
+for log in logs:
+    log.write(b"more")
+signal.pause()' "$D"/{empty,log,large,new}
+    for name in empty log large new; do wait_until 60 eval "quorumfs get '$D/$name' | grep more"; done
+    echo 2 >"$D/conf"
+    quorumfs compact "$(on 1 rev)" --mount "$M1"
+    each_way by WAY once follow d WAY.once --once --timeout 1s
+    for way in "${WAYS[@]}"; do
+        exits "$way.once" 0
+        same "the names by $way" "$(cd "$way.once" && echo *)" 'conf empty large log'
+        same "the copy by $way" "$(cat "$way.once"/{conf,empty,log} | xargs)" '2 old'
+        cmp large "$way.once/large"
+    done
 }
 
 @test "follow --once and a first copy get the last finished version, or --once fails" {

@@ -71,9 +71,8 @@ void subscription_fill_gaps(struct subscription *s);
 void subscription_hold_back(struct subscription *s);
 /* After that, for one that goes on where another has ended: it also awaits what that one held. */
 int subscription_resume(struct subscription *s);
-/* If the path is an unfinished file at that revision, `began_ns` gets when its writer began, and an
- * event comes when that is done. Otherwise it gets 0. */
-int subscription_find_writer(struct subscription *s, int64_t rev, int64_t *began_ns);
+/* If the path is an unfinished file at that revision, an event comes when its writer is done. */
+int subscription_find_writer(struct subscription *s, int64_t rev, bool *is_unfinished);
 /* Fills the empty `out` with the events of whole revisions, or returns without any after a short
  * time. It tells the user of an outage, and goes on unless --require-majority is given. */
 int subscription_next(struct subscription *s, struct events *out);

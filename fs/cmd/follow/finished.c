@@ -267,6 +267,25 @@ static void release(void *data)
     free(s);
 }
 
+/* As add_finished, for a file that its writer has created or only appended to. That needs no
+ * history. `e` is of the listing of `tree`. */
+static bool add_origin(struct side *tree, struct path_entry *e, struct path_listing *out)
+{
+    struct path_entry prefix;
+
+    if (e->origin.kind != ORIGIN_PREFIX)
+        return e->origin.kind == ORIGIN_NONE;
+    if (e->origin.size > e->size || side_check_readable(e) ||
+        (e->origin.size && !e->content && tree->fetch(tree->fetch_data, e)))
+        return false;
+    prefix = *e;
+    prefix.size = e->origin.size;
+    prefix.hash = listing_hash(prefix.content, prefix.size);
+    prefix.unfinished_ns = 0;
+    client_memory(path_listing_put(out, &prefix));
+    return true;
+}
+
 void finished_substitute(struct source *source, int64_t rev, const struct path_listing *stand_ins,
                          struct side *tree)
 {
@@ -279,11 +298,12 @@ void finished_substitute(struct source *source, int64_t rev, const struct path_l
     s = client_memory(calloc(1, sizeof *s));
     s->original = *tree;
     for (size_t i = 0; i < tree->listing->n; i++) {
-        const struct path_entry *e = &tree->listing->list[i];
+        struct path_entry *e = &tree->listing->list[i];
         const struct path_entry *other = stand_ins ? path_listing_find(stand_ins, e->path) : NULL;
         struct path_entry *added;
 
-        if (!other && rev && e->unfinished_ns && add_finished(source->c, e, rev, &s->listing))
+        if (!other && rev && e->unfinished_ns &&
+            (add_origin(tree, e, &s->listing) || add_finished(source->c, e, rev, &s->listing)))
             continue;
         added = client_memory(path_listing_add(&s->listing, other ? other : e));
         if (other && other->uid == OWNER_ANY) { /* the copy does not tell those of the tree */

@@ -11,8 +11,8 @@
 /* Fills a->stand_ins, while `a` still has the changes of a->unfinished. 0 or an exit status. */
 int finished_find_stand_ins(struct follower *f, int64_t rev, struct attempt *a);
 /* Puts `stand_ins`, which may be NULL, into `tree`, which is all of a revision. If `rev` is that
- * revision and not 0, the other unfinished files come from the history. A file stays unfinished if
- * that version is not kept, or may not be read. */
+ * revision and not 0, the other unfinished files get their last finished version. A file stays
+ * unfinished if that version is overwritten, and the history lacks it or may not be read. */
 void finished_substitute(struct source *s, int64_t rev, const struct path_listing *stand_ins,
                          struct side *tree);
 
