@@ -5,6 +5,7 @@
  *   pause6k the same with 6,000 bytes
  *   kept    as own, on a descriptor that stays open: pwrite, fdatasync
  *   get     open, read, close of a file DEPTH directories down, drawn from FILES
+ *   pauseget the same, each time after a pause of a second
  *   busy    the same of one file, which a further process overwrites all the time
  *   floor   append 256 bytes and fdatasync to a file (on the disk itself: what a commit cannot beat)
  *   create  each client creates files, all in one directory      unlink  ... and removes them
@@ -92,16 +93,21 @@ static int op_own(struct load *l)
     return put(l, O_TRUNC);
 }
 
-static int op_pause(struct load *l)
+static int after_pause(struct load *l, int (*op)(struct load *))
 {
     int64_t start;
     int rc;
 
     sleep(PAUSE_SECONDS);
     start = now_ns();
-    rc = op_own(l);
+    rc = op(l);
     l->took_ns = now_ns() - start;
     return rc;
+}
+
+static int op_pause(struct load *l)
+{
+    return after_pause(l, op_own);
 }
 
 static int op_kept(struct load *l)
@@ -135,6 +141,11 @@ static int op_get(struct load *l)
         return -1;
     n = read(fd, buf, sizeof buf);
     return close(fd) || n != VALUE_BYTES ? -1 : 0;
+}
+
+static int op_pause_get(struct load *l)
+{
+    return after_pause(l, op_get);
 }
 
 static int op_busy(struct load *l)
@@ -270,7 +281,7 @@ static const struct {
 } cases[] = {{"own", op_own},       {"kept", op_kept},     {"get", op_get}, {"floor", op_floor},
              {"create", op_create}, {"unlink", op_unlink}, {"txn", op_txn}, {"import", op_import},
              {"lock", op_lock},     {"lockc", op_lockc},   {"grant", op_grant}, {"renew", op_renew},
-             {"pause", op_pause},   {"pause6k", op_pause}, {"busy", op_busy}};
+             {"pause", op_pause},   {"pause6k", op_pause}, {"busy", op_busy}, {"pauseget", op_pause_get}};
 enum { N_CASES = sizeof cases / sizeof *cases };
 
 /* Files 0 to FILES - 1, each written once, by all clients together. */
@@ -401,7 +412,7 @@ int main(int argc, char **argv)
     if (!strcmp(which, "pause6k"))
         value_bytes = LARGE_VALUE_BYTES;
     if (optind + 1 != argc || (i == N_CASES && strcmp(which, "fill")) || plan.clients < 1 || plan.clients >= CLIENTS_MAX || plan.files < 1) {
-        fprintf(stderr, "usage: treeload own|pause|pause6k|kept|get|busy|floor|create|unlink|txn|fill [-n CLIENTS] [-d SECONDS] [-k FILES] [-l DEPTH] [-t FILES] "
+        fprintf(stderr, "usage: treeload own|pause|pause6k|kept|get|pauseget|busy|floor|create|unlink|txn|fill [-n CLIENTS] [-d SECONDS] [-k FILES] [-l DEPTH] [-t FILES] "
                         "[-N NAME] DIR\n");
         return 2;
     }

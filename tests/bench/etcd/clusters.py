@@ -58,6 +58,20 @@ class Cluster:
         status = post(self.clients[member], "maintenance/status", {})
         return status is not None and status.get("leader") == status["header"]["member_id"]
 
+    def revision(self, member: int) -> Optional[int]:
+        """What that member has applied. It asks no other one."""
+        status = post(self.clients[member], "maintenance/status", {})
+        return status and int(status["header"]["revision"])
+
+    def wait_for_all(self) -> None:
+        """A member that takes no entries would flatter the figures."""
+        revisions = [self.revision(member) for member in self.members]
+        newest = max(revision or 0 for revision in revisions)
+        self.wait_until(
+            f"all members have come from the revisions {revisions} to {newest}",
+            lambda: all((self.revision(member) or 0) >= newest for member in self.members),
+        )
+
     def data(self, member: int) -> Path:
         return self.homes[member] / f"data{member}"
 
@@ -144,18 +158,23 @@ class Mount(Cluster):
             self.init(member)
         return [self.program, "mount", "-f", str(self.data(member)), str(self.mount(member))]
 
-    def role(self, member: int) -> str:
+    def status(self, member: int, field: str) -> Optional[str]:
+        """None: it is not mounted."""
         try:
             status = (self.mount(member) / ".quorum/status").read_text()
         except FileNotFoundError:
-            return "not mounted"
-        return ("\n" + status).split("\nrole:")[1].split()[0]
+            return None
+        return ("\n" + status).split(f"\n{field}:")[1].split()[0]
 
     def serves(self, member: int) -> bool:
-        return self.role(member) in ("leader", "follower")
+        return self.status(member, "role") in ("leader", "follower")
 
     def leads(self, member: int) -> bool:
-        return self.role(member) == "leader"
+        return self.status(member, "role") == "leader"
+
+    def revision(self, member: int) -> Optional[int]:
+        revision = self.status(member, "revision")
+        return None if revision is None else int(revision)
 
     def kill(self, member: int) -> None:
         super().kill(member)

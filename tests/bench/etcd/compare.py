@@ -127,15 +127,19 @@ def zone_cases(on_follower: bool) -> list[Case]:
         directory = name + "-{turn}" * files.startswith("create")
         return Case(name, load, list(rows), 3, files, directory, on_follower, length)
 
-    pause = Row("a put after a pause, p50", "p50", 1.0), flushes, replace(written, goal=1.2)
+    read = Row("a read after a pause, p50", "p50", 0.1)
+    one = Row("one writer, p50", "p50", 0.8 if on_follower else None)
+    first = Row("a put after a pause, p50", "p50", 0.8 if on_follower else 1.0)
+    pause = first, flushes, replace(written, goal=1.2)
     large = Row("a put of 6 KB after a pause, p50", "p50", 0.85)
-    own = Row("64 writers of own files, rate", "rate", 1.5)
+    own = Row("64 writers of own files, rate", "rate", 2.0)
     new = Row("64 writers of new files, rate", "rate", 0.74 if on_follower else 0.84)
     return [
+        replace(case("mount-pauseget", "pauseget", "pauseget", read, length=8), directory="read"),
         case("mount-pause", "pause -k 1", "pause", *pause, length=8),
         case("mount-pause6k", "pause6k -k 1", "pause6k", large, flushes, length=8),
-        case("pause", "pause -k 1", "", pause[0], length=4),
-        case("mount-put", "put -k 1", "own", Row("one writer, p50", "p50"), length=1),
+        case("pause", "pause -k 1", "", first, length=4),
+        case("mount-put", "put -k 1", "own", one, length=1),
         case("mount-put64", "put -n 64 -c 64 -k 64", "own -n 64", own, flushes, written),
         case("mount-new64", "put -n 64 -c 64 -k 1000000", "create -n 64", new),
         case("put64", "put -n 64 -c 2", "", Row("64 writers, rate", "rate", 2.0), flushes, written),
@@ -164,6 +168,13 @@ class Bench:
     def remove_clusters(self) -> None:
         while self.clusters:
             self.clusters.popitem()[1].remove()
+
+    def keep_logs(self) -> Path:
+        """Copies the logs of all members to a new directory, which stays."""
+        kept = Path(tempfile.mkdtemp("", "quorumfs-logs-", self.options.dir))
+        for log in self.folder.glob("*/log[0-9]"):
+            shutil.copy(log, kept / f"{log.parent.name}-{log.name}")
+        return kept
 
     def start(self, system: System, members: int) -> Cluster:
         kind, program = system
@@ -247,13 +258,17 @@ class Bench:
             for cluster in reversed(clusters) if turn % 2 else clusters:
                 figures = self.load(cluster, case, turn) if case.load else fail_over(cluster)
                 runs[cluster].append(figures)
+                cluster.wait_for_all()
         return [runs[cluster] for cluster in clusters]
 
 
 def fail_over(cluster: Cluster) -> Figures:
-    """A new put begins every 20 ms, since etcd keeps those waiting that went to the dead leader."""
+    """A new put begins every 20 ms, since etcd keeps those waiting that went to the dead leader.
+    Each member was read a second before, as one in use is."""
     leader, follower = cluster.leader_and_follower()
     succeeded: list[float] = []
+    cluster.wait_until("all are read", lambda: all(map(cluster.serves, cluster.members)))
+    time.sleep(1)
 
     def put() -> None:
         if post(cluster.clients[follower], "kv/put", {"key": "L3g="}, timeout=0.5) is not None:
@@ -364,9 +379,12 @@ def compare(options: argparse.Namespace) -> None:
             zones.start_network(stack, options.build)
         bench = Bench(options, Path(folder))
         stack.callback(bench.remove_clusters)
-        for case in PROFILES[options.profile]:
-            if any(fnmatch.fnmatch(case.name, pattern) for pattern in options.cases):
-                print("\n".join(table_rows(options, case, bench.run(case))), flush=True)
+        try:
+            for case in PROFILES[options.profile]:
+                if any(fnmatch.fnmatch(case.name, pattern) for pattern in options.cases):
+                    print("\n".join(table_rows(options, case, bench.run(case))), flush=True)
+        except Failure as error:
+            raise Failure(f"{error}\nThe members' logs are in {bench.keep_logs()}") from error
 
 
 def main() -> None:

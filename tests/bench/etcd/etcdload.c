@@ -18,6 +18,7 @@ static const char USAGE[] =
     "  pause      one put at a time, each after a pause of a second\n"
     "  pause6k    the same with 6,000 bytes\n"
     "  get        reads one of the keys, linearizably\n"
+    "  pauseget   one read at a time, each after a pause of a second\n"
     "  busy       reads one key, which a further client overwrites all the time\n"
     "  range      reads all of them\n"
     "  keepalive  each client renews a lease of its own\n"
@@ -288,12 +289,22 @@ static void burst_to_watcher(void)
     usleep(BURST_GAP_MS * 1000);
 }
 
-static void put_after_pause(void)
+static void call_after_pause(const char *path, void (*make)(struct client *, struct buf *))
 {
     sleep(PAUSE_SECONDS);
-    start_all((struct call){.path = KV "Put", .ended = count_down}, make_put);
+    start_all((struct call){.path = path, .ended = count_down}, make);
     await(PATIENCE_MS);
     times_add(&times, now_ns() - clients[0].sent_ns, false);
+}
+
+static void put_after_pause(void)
+{
+    call_after_pause(KV "Put", make_put);
+}
+
+static void get_after_pause(void)
+{
+    call_after_pause(KV "Range", make_get);
 }
 
 static void put_large_after_pause(void)
@@ -408,6 +419,8 @@ static void run(const char *name)
         step = put_after_pause;
     else if (!strcmp(name, "pause6k"))
         step = put_large_after_pause;
+    else if (!strcmp(name, "pauseget"))
+        step = get_after_pause;
     else if (bursts)
         start_burst_watch();
     else if (watches)
