@@ -53,6 +53,7 @@ static void on_forward(struct replica *r, uint32_t from, const Qfs__Forward *f,
     set_clocks(&r->inboxes);
     switch (inbox_take(&r->inboxes, from, !is_member(r, from), f, payload, len)) {
     case INBOX_TAKEN:
+        offer_note_sender(r, from, f->takes_offers);
         propose_pump(r);
         break;
     case INBOX_RESTART:

@@ -10,7 +10,8 @@ enum { READ_INDEX_READS = 512 }; /* open questions; those above it are asked aga
 struct index_read { /* the leader's: a question that waits for its confirmation */
     struct rounds_question question;
     uint64_t id;    /* the asker's */
-    uint64_t index; /* commit index; 0: we have not committed an entry of our own term yet */
+    uint64_t index; /* what is committed or offered; 0: we have not committed an entry of our own
+                       term yet */
     bool lease;     /* the asker would like one (fresh.h) */
 };
 

@@ -29,7 +29,7 @@ enum {
 struct tenure_ask { /* a keepalive that waits */
     struct rounds_question question;
     uint64_t id, session, applied;
-    int64_t ttl_ns;
+    int64_t ttl_ns, came_ns;
     uint64_t *leases;       /* owned: n_renew to be renewed, then n_ask to be told of; NULL: none */
     size_t n_renew, n_ask;
 };

@@ -40,13 +40,15 @@ static void barrier_done(struct token_server_request *req)
 
 static void begin_barrier(struct token_server *ts, int64_t now_ns)
 {
+    const bool is_for_request = ts->wants_barrier;
+
     if (ts->barriers_passed < ts->barriers_begun ||
-        (!ts->wants_barrier && now_ns - ts->barrier_ns < BARRIER_NS))
+        (!is_for_request && now_ns - ts->barrier_ns < BARRIER_NS))
         return;
     ts->wants_barrier = false;
     ts->barrier_ns = now_ns;
     ts->barriers_begun++;
-    if (replica_fresh(ts->r))
+    if (is_for_request ? replica_fresh(ts->r) : replica_fresh_in_background(ts->r))
         ts->barriers_passed++;
     else
         replica_barrier(ts->r, token_server_expect(ts, &ts->barrier, barrier_done));

@@ -41,10 +41,11 @@ static void read_letter(struct member *m, void *arg)
         abort();
     if (!forward_message(r, in->from, msg) &&
         !intake_message(r, in->from, msg, in->payload.data, in->payload.len) &&
-        !keepalive_message(r, msg) && !tenure_message(r, in->from, msg) &&
-        !rounds_message(r, in->from, msg) && !fresh_message(r, in->from, msg) &&
-        !read_index_message(r, in->from, msg) && !change_message(r, in->from, msg) &&
-        !progress_message(r, in->from, msg) && !standing_message(r, in->from, msg))
+        !offer_message(r, in->from, msg) && !keepalive_message(r, msg) &&
+        !tenure_message(r, in->from, msg) && !rounds_message(r, in->from, msg) &&
+        !fresh_message(r, in->from, msg) && !read_index_message(r, in->from, msg) &&
+        !change_message(r, in->from, msg) && !progress_message(r, in->from, msg) &&
+        !standing_message(r, in->from, msg))
         world_fail(m, "simulator: a message that nobody takes");
     qfs__peer_message__free_unpacked(msg, NULL);
     lives_step(m);

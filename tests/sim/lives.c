@@ -626,6 +626,7 @@ static void step(struct lives *l)
     if (l->r.loop.changes.head)
         change_take(&l->r, &l->r.loop.changes);
     fresh_step(&l->r);
+    offer_step(&l->r);
     transfer_step(&l->r);
     change_step(&l->r, now);
     if (atomic_load(&l->r.change.written) && l->r.change.row_err == QE_TIMEDOUT && l->r.change.row.priv.command.seq)
@@ -649,6 +650,7 @@ void lives_tick(struct member *m)
         progress_tick(&m->lives->r, clock_boottime_ns());
     steady_look(&m->lives->r.steady);
     fresh_tick(&m->lives->r);
+    offer_tick(&m->lives->r);
     rounds_tick(&m->lives->r);
     barrier_tick(&m->lives->r, clock_boottime_ns());
     step(m->lives);

@@ -13,11 +13,13 @@
 struct scene {
     const char *name; /* NULL: the end of a list */
     void (*play)(void);
+    const char *without; /* a failpoint that takes a rule out, so that the scene fails; or NULL */
 };
 /* clang-format off */
-#define SCENE(function) {#function, function}
+#define SCENE(function) {#function, function, NULL}
+#define SCENE_OF_RULE(function, failpoint) {#function, function, failpoint}
 /* clang-format on */
-extern const struct scene scenes_writes[], scenes_change[], scenes_wishes[];
+extern const struct scene scenes_writes[], scenes_change[], scenes_wishes[], scenes_offers[];
 
 #define EXPECT(condition) \
     ((condition) ? (void)0 : world_fail(NULL, "%s:%d: not %s", __func__, __LINE__, #condition))

@@ -433,6 +433,57 @@ static bool commits_told_during_a_write_count(void)
     return guard_commit(m->guard) == 2;
 }
 
+/* The leader of term 2 has offered its entry. We get that only from the leader of term 4, after a vote in term 3 for a member that may have
+ * another entry there, and may still be elected (Raft, figure 8). */
+static bool offers_end_with_their_term(void)
+{
+    begin(2, 3, 1, NULL, 0);
+    guard_take_offer(m->guard, 2, 2);
+    receive_vote_request(3, 3, false);
+    guard_take_offer(m->guard, 2, 2);
+    receive_entries(2, 4, 1, 1, 2, 1);
+    run(25 * MS);
+    return guard_stored(m->guard) == 2 && guard_commit(m->guard) == 1;
+}
+
+/* The offer has overtaken the entry that replaces ours. */
+static bool offers_commit_no_leftovers(void)
+{
+    begin(2, 3, 1, (uint64_t[]){2}, 1);
+    receive_entries(2, 3, 1, 1, 0, 1);
+    guard_take_offer(m->guard, 3, 2);
+    return guard_commit(m->guard) == 1;
+}
+
+/* Until our write ends only the leader has the entry, and the next leader may replace it. */
+static bool offers_wait_for_our_disk(void)
+{
+    bool has_waited;
+
+    begin(1, 3, 1, NULL, 0);
+    receive_entries(2, 2, 1, 1, 2, 1);
+    guard_take_offer(m->guard, 2, 2);
+    has_waited = raft_commit_index(m->raft) == 1;
+    run(25 * MS);
+    return has_waited && guard_commit(m->guard) == 2;
+}
+
+/* The leader answers reads without that entry now. Only a higher offer makes them wait for it again. */
+static bool withdrawn_offers_commit_nothing(void)
+{
+    bool is_dropped;
+
+    begin(1, 3, 1, NULL, 0);
+    receive_entries(2, 2, 1, 1, 2, 1);
+    guard_take_offer(m->guard, 2, 2);
+    is_dropped = guard_drop_offers(m->guard, 2) == 1;
+    run(25 * MS);
+    guard_take_offer(m->guard, 2, 2);
+    is_dropped = is_dropped && guard_commit(m->guard) == 1 && guard_drop_offers(m->guard, 2) == 2;
+    guard_take_offer(m->guard, 2, 3);
+    return is_dropped && guard_commit(m->guard) == 2;
+}
+
 /* Nothing could be sent to a member that has not answered this leader yet: it is not given the whole log for that. */
 static bool absent_members_are_asked_first(void)
 {
@@ -1025,6 +1076,10 @@ static const struct {
     {"absent_members_are_asked_first", 0, absent_members_are_asked_first},
     {"commits_are_told_at_once", GUARD_NUDGE, commits_are_told_at_once},
     {"commits_told_during_a_write_count", 0, commits_told_during_a_write_count},
+    {"offers_end_with_their_term", GUARD_OFFER_TERM, offers_end_with_their_term},
+    {"offers_commit_no_leftovers", GUARD_OFFER_ENTRY, offers_commit_no_leftovers},
+    {"offers_wait_for_our_disk", GUARD_OFFER_STORED, offers_wait_for_our_disk},
+    {"withdrawn_offers_commit_nothing", GUARD_OFFER_DROP, withdrawn_offers_commit_nothing},
     {"messages_are_bounded", GUARD_MESSAGE, messages_are_bounded},
     {"proposals_in_a_row_leave_no_gap", 0, proposals_in_a_row_leave_no_gap},
     {"unanswered_bytes_are_bounded", 0, unanswered_bytes_are_bounded},

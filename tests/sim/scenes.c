@@ -262,6 +262,24 @@ static bool scene_goes_well(const struct scene *s)
     return went_well(pid);
 }
 
+static bool scene_fails_without_its_rule([[maybe_unused]] const struct scene *s)
+{
+#ifdef QFS_FAILPOINTS
+    pid_t pid = enter(SEED_WITHOUT_READERS, 0);
+    char failpoint[64];
+
+    if (pid == 0) {
+        snprintf(failpoint, sizeof failpoint, "%s=error", s->without);
+        setenv("QUORUMFS_FAILPOINTS", failpoint, 1);
+        printf("with %s: ", failpoint);
+        s->play();
+    }
+    return !went_well(pid);
+#else
+    return true;
+#endif
+}
+
 static const char *wanted; /* NULL: all */
 static unsigned played, failed;
 
@@ -281,7 +299,7 @@ static void play_list(const char *list, const struct scene *s)
 {
     for (; s->name; s++)
         if (is_wanted(list, s->name))
-            tell(list, s->name, scene_goes_well(s));
+            tell(list, s->name, scene_goes_well(s) && (!s->without || scene_fails_without_its_rule(s)));
 }
 
 int main(int argc, char **argv)
@@ -297,6 +315,7 @@ int main(int argc, char **argv)
     play_list("writes", scenes_writes);
     play_list("changes", scenes_change);
     play_list("wishes", scenes_wishes);
+    play_list("offers", scenes_offers);
     if (!played)
         printf("no scene and no list has the name \"%s\"\n", wanted);
     snprintf(command, sizeof command, "cd .. && rm -rf %s", dir);

@@ -150,5 +150,5 @@ const struct scene scenes_change[] = {
     SCENE(a_handover_loses_no_command),
     SCENE(nobody_takes_over_while_an_entry_is_on_its_way),
     SCENE(a_leader_that_stops_hands_over_to_one_that_is_there),
-    {NULL, NULL},
+    {},
 };

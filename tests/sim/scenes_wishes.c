@@ -173,5 +173,5 @@ const struct scene scenes_wishes[] = {
     SCENE(two_wishes_do_not_remove_the_last_voter),
     SCENE(two_voters_become_one_although_the_leader_dies),
     SCENE(a_slow_promotion_meets_no_read_lease),
-    {NULL, NULL},
+    {},
 };
