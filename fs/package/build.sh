@@ -3,10 +3,10 @@
 # It makes the packages and the tarballs in build/release, from the same object files.
 # The debug symbols of the portable and the static program go to build/release/debug.
 set -euo pipefail
-architecture=$1 build=build/release options=()
+architecture=$1 build=build/release options=() profile='' lto=OFF
 
 install_packages() {
-    local programs=(dpkg-dev file git bats rpm) libraries
+    local programs=(dpkg-dev file git bats rpm fuse3 iproute2 rsync) libraries
     mapfile -t libraries < <(sed -n '/^packages=(/,/)/p' examples/quickstart.sh |
         grep -oE 'lib[a-z0-9-]+-dev')
     libraries+=(libcmocka-dev)
@@ -18,7 +18,21 @@ install_packages() {
         "${libraries[@]/%/:$architecture}"
 }
 
-configure() { cmake --preset shipped -B $build -DCMAKE_C_FLAGS=-g "${options[@]}" "$@" >/dev/null; }
+configure() {
+    cmake --preset shipped -B $build "-DCMAKE_C_FLAGS=-g $profile" \
+        -DCMAKE_INTERPROCEDURAL_OPTIMIZATION=$lto "${options[@]}" "$@" >/dev/null
+}
+
+# Lets all later builds optimise by a profile, and across files. Only both together pay: README.md.
+train() {
+    cmake --build $build -j "$(nproc)" --target etcdload
+    profile='-fprofile-generate -fprofile-update=atomic'
+    configure
+    cmake --build $build -j "$(nproc)" --target quorumfs
+    find $build -name '*.gcda' -delete
+    fs/package/train.sh $build/fs/quorumfs $build/tests/bench/etcdload
+    profile='-fprofile-use -fprofile-partial-training -Wno-missing-profile' lto=ON
+}
 
 compiler=gcc
 if [ "$architecture" = arm64 ]; then
@@ -34,6 +48,7 @@ PATH=$PWD/build/toolchain/bin:$PATH
 rm -rf $build/quorumfs[-_]* $build/debug
 configure -DQFS_PORTABLE=OFF -DQFS_STATIC=OFF
 cmake --build $build -j "$(nproc)" --target test_programs
+[ "$architecture" != amd64 ] || train # a program for arm64 does not run here
 for static in ON OFF; do
     configure -DQFS_TESTS=OFF -DQFS_PORTABLE=ON -DQFS_STATIC=$static
     cmake --build $build -j "$(nproc)" --target tarball
