@@ -11,8 +11,6 @@
 #include "replica/member.h"
 #include "store/base/log.h"
 
-#define LATE_ENDS_FILE "writers.late"
-
 enum { RANGES = 16384 };
 
 static const int64_t AWAITED = INT64_MAX; /* as `until` in the file */
@@ -53,7 +51,7 @@ static void save(struct late_ends *l, size_t i)
 static void load(struct late_ends *l, int64_t rev)
 {
     struct buf saved = {0};
-    const int err = dir_read_file(buf_cstr(&l->dir), LATE_ENDS_FILE, sizeof l->ranges, &saved);
+    const int err = dir_read_file(buf_cstr(&l->dir), DIR_LATE_ENDS, sizeof l->ranges, &saved);
     uint64_t both[2];
 
     if (err && err != QE_NOENT)
@@ -76,7 +74,7 @@ struct late_ends *late_ends_open(const char *dir, int64_t rev)
     if (!l)
         return nullptr;
     l->fd = -1;
-    if (buf_printf(&l->dir, "%s", dir) || buf_printf(&l->path, "%s/" LATE_ENDS_FILE, dir)) {
+    if (buf_printf(&l->dir, "%s", dir) || buf_printf(&l->path, "%s/" DIR_LATE_ENDS, dir)) {
         late_ends_close(l);
         return nullptr;
     }

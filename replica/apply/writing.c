@@ -10,8 +10,6 @@
 #include "store/base/clock.h"
 #include "store/base/log.h"
 
-#define WRITERS_FILE "writers"
-
 enum {
     OPEN_MAX = 100000, /* further files count as finished */
     PAST_MAX = 16384,
@@ -269,7 +267,7 @@ void writing_save(struct writing *w, const char *dir, uint64_t applied)
                          applied, o->ino, o->session, o->span.first, o->span.content, o->span.last,
                          o->span.origin.kind, o->span.origin.size);
     if (!err && text.len)
-        err = dir_write_file(dir, WRITERS_FILE, text.data, text.len, &why);
+        err = dir_write_file(dir, DIR_WRITERS, text.data, text.len, &why);
     if (err)
         log_warn("replica",
                  "watchers will take the files that are being written for finished: %s; check the "
@@ -282,7 +280,7 @@ void writing_save(struct writing *w, const char *dir, uint64_t applied)
 void writing_load(struct writing *w, const char *dir, uint64_t applied, int64_t rev)
 {
     struct buf text = {0};
-    const int err = dir_read_file(dir, WRITERS_FILE, (size_t)OPEN_MAX * LINE_BYTES_MAX, &text);
+    const int err = dir_read_file(dir, DIR_WRITERS, (size_t)OPEN_MAX * LINE_BYTES_MAX, &text);
     char *p = !err && *buf_cstr(&text) ? (char *)text.data : NULL;
 
     pthread_mutex_lock(&w->lock);
@@ -305,6 +303,6 @@ void writing_load(struct writing *w, const char *dir, uint64_t applied, int64_t 
     note_passed(w);
     pthread_mutex_unlock(&w->lock);
     if (err != QE_NOENT)
-        dir_remove_file(dir, WRITERS_FILE);
+        dir_remove_file(dir, DIR_WRITERS);
     buf_fini(&text);
 }

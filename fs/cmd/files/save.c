@@ -215,9 +215,7 @@ bool save_has_same_writer(const struct event *a, const struct event *b)
 
 static const char *token_of(const struct event *e)
 {
-    return strcmp(e->author.name[STORE_AUTHOR_USER], STORE_AUTHOR_TOKEN)
-               ? ""
-               : e->author.name[STORE_AUTHOR_LOGIN];
+    return events_is_by_token(e) ? e->author.name[STORE_AUTHOR_LOGIN] : "";
 }
 
 bool save_may_share_command(const struct event *earlier, const struct event *later)
