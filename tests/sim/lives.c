@@ -25,6 +25,7 @@ struct held { /* what a user knows of a lock */
     uint64_t request;     /* the newest */
     bool asked, giving;   /* for it; to give it back, or to wait no more */
     bool answered;        /* it is held, or waits */
+    bool doubts;          /* the answer that is to come may be of a lock that is lost by now */
     int64_t token;        /* 0: does not have it, as far as he knows */
 };
 
@@ -355,9 +356,12 @@ static struct store_bytes lock_name(unsigned k)
     return (struct store_bytes){k ? "b" : "a", 1};
 }
 
+static void give_up(struct lives *l, unsigned k);
+
 static void lock_cb(struct replica_request *req, int err, int64_t rev, uint64_t ino)
 {
     struct held *h = req->data;
+    struct lives *l = world_member()->lives;
 
     (void)ino;
     if (err && err != QE_QUEUED)
@@ -365,6 +369,8 @@ static void lock_cb(struct replica_request *req, int err, int64_t rev, uint64_t 
     else if (err == 0)
         h->token = rev;
     h->answered = true;
+    if (h->doubts)
+        give_up(l, (unsigned)(h - l->holds));
 }
 
 static void given_cb(struct replica_request *req, int err, int64_t rev, uint64_t ino)
@@ -382,7 +388,7 @@ static void user_of_lock(struct lives *l, unsigned k)
     struct held *h = &l->holds[k];
     struct store_op op = {.kind = STORE_OP_LOCK, .name = lock_name(k), .owner = 1 + k, .flags = STORE_LOCK_NAMED | STORE_LOCK_EXCLUSIVE};
 
-    if (h->giving || !replica_session_holds(&l->r) || (h->asked && (h->token == 0 || world_chance(700))))
+    if (h->giving || !replica_session_holds(&l->r) || (h->asked && (!h->answered || h->token == 0 || world_chance(700))))
         return;
     h->giving = h->asked;
     op.kind = h->asked ? STORE_OP_UNLOCK : STORE_OP_LOCK;
@@ -391,7 +397,7 @@ static void user_of_lock(struct lives *l, unsigned k)
     op.flags = h->asked ? STORE_LOCK_NAMED : op.flags;
     h->req = (struct replica_request){.data = h, .cb = h->asked ? given_cb : lock_cb};
     h->asked = true;
-    h->answered = false;
+    h->answered = h->doubts = false;
     h->token = 0;
     submit_internal(&l->r, &h->req, &(struct store_command){.ops = &op, .n_ops = 1});
 }
@@ -418,8 +424,6 @@ static void users_turn(struct member *m, void *arg)
     else
         user_of_lease(l, lease);
 }
-
-static void give_up(struct lives *l, unsigned k);
 
 static void lapsed(void *data)
 {
@@ -583,6 +587,7 @@ static void give_up(struct lives *l, unsigned k)
     struct held *h = &l->holds[k];
     const struct store_op op = {.kind = STORE_OP_UNLOCK, .name = lock_name(k), .owner = 1 + k, .request = h->request, .flags = STORE_LOCK_NAMED};
 
+    h->doubts = h->asked && !h->answered && !h->giving;
     if (!h->asked || !h->answered || h->giving)
         return;
     h->giving = true;
