@@ -20,14 +20,16 @@ install_packages() {
 
 configure() {
     cmake --preset shipped -B $build "-DCMAKE_C_FLAGS=-g $profile" \
-        -DCMAKE_INTERPROCEDURAL_OPTIMIZATION=$lto "${options[@]}" "$@" >/dev/null
+        -DCMAKE_EXE_LINKER_FLAGS= -DCMAKE_INTERPROCEDURAL_OPTIMIZATION=$lto \
+        "${options[@]}" "$@" >/dev/null
 }
 
 # Lets all later builds optimise by a profile, and across files. Only both together pay: README.md.
 train() {
     cmake --build $build -j "$(nproc)" --target etcdload
+    cc -fPIC -c fs/package/strtol.c -o $build/strtol.o
     profile='-fprofile-generate -fprofile-update=atomic'
-    configure
+    configure "-DCMAKE_EXE_LINKER_FLAGS=$PWD/$build/strtol.o"
     cmake --build $build -j "$(nproc)" --target quorumfs
     find $build -name '*.gcda' -delete
     fs/package/train.sh $build/fs/quorumfs $build/tests/bench/etcdload
