@@ -3,9 +3,15 @@
 #include <sys/param.h>
 
 #include "replica/member.h"
+#include "replica/net/peer.h"
+#include "store/base/clock.h"
 #include "store/base/failpoint.h"
+#include "store/base/units.h"
 
 enum { PAIR_VOTERS_MAX = 3 };
+
+static const int64_t SLOW_NS = 20 * MS; /* beyond a round trip, from an offer to its commit */
+static const int64_t PAUSE_NS = SECOND; /* after such an offer */
 
 /* ---- The leader ---- */
 
@@ -75,6 +81,35 @@ static uint64_t offerable(struct replica *r, const struct offer_taker *t)
     return index;
 }
 
+/* Reads wait behind an offer, so none is made where that could take long. */
+static bool is_paused(const struct offers *o, const struct offer_taker *t)
+{
+    return (o->has_laggard && !FAILPOINT("replica.offer.without.laggard")) ||
+           (clock_boottime_ns() < t->paused_until_ns && !FAILPOINT("replica.offer.without.slow"));
+}
+
+static void end_timing(struct replica *r, struct offer_taker *t)
+{
+    const int64_t now_ns = clock_boottime_ns();
+    struct peer_state peer;
+
+    peer_state(r->network.peers, (uint32_t)t->id, &peer);
+    if (now_ns - t->timed_ns > peer.round_trip_ns + SLOW_NS)
+        t->paused_until_ns = now_ns + PAUSE_NS;
+    t->timed = 0;
+}
+
+static bool any_voter_lacks(struct replica *r, uint64_t index)
+{
+    struct guard_server servers[GUARD_MEMBERS_MAX];
+    const unsigned n = guard_configuration(&r->guard, servers);
+
+    for (const struct guard_server *s = servers; s < servers + n; s++)
+        if (s->role == RAFT_VOTER && s->id != r->id.member_id && s->acknowledged < index)
+            return true;
+    return false;
+}
+
 /* If the message is lost, the follower hears of the commit as usual. */
 static void send_offer(struct replica *r, struct offer_taker *t, uint64_t index)
 {
@@ -82,6 +117,10 @@ static void send_offer(struct replica *r, struct offer_taker *t, uint64_t index)
 
     t->sent = t->open = offer.index = index;
     offer.term = guard_term(&r->guard);
+    if (!t->timed) {
+        t->timed = index;
+        t->timed_ns = clock_boottime_ns();
+    }
     if (!FAILPOINT("replica.offer.without.leader"))
         fresh_offered(r, index);
     (void)member_send(r, (uint32_t)t->id, MESSAGE(OFFER, offer, &offer), nullptr, 0);
@@ -93,8 +132,11 @@ void offer_step(struct replica *r)
 
     for (struct offer_taker *t = o->takers; t < o->takers + o->n; t++) {
         const uint64_t known = MAX(t->sent, guard_commit(&r->guard));
-        const uint64_t index = t->proposed > known ? offerable(r, t) : 0;
+        uint64_t index;
 
+        if (t->timed && t->timed <= guard_commit(&r->guard))
+            end_timing(r, t);
+        index = t->proposed > known && !is_paused(o, t) ? offerable(r, t) : 0;
         if (index > known)
             send_offer(r, t, index);
     }
@@ -104,6 +146,8 @@ void offer_tick(struct replica *r)
 {
     struct offers *o = current_offers(r);
 
+    o->has_laggard = rounds_lead(r) && any_voter_lacks(r, o->commit_at_tick);
+    o->commit_at_tick = guard_commit(&r->guard);
     for (struct offer_taker *t = o->takers; t < o->takers + o->n; t++) {
         const bool is_stuck = MIN(t->at_tick, t->open) > guard_commit(&r->guard);
         Qfs__Withdrawal withdrawal = QFS__WITHDRAWAL__INIT;

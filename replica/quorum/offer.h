@@ -16,12 +16,17 @@ struct offer_taker { /* a follower, as the leader knows it */
     uint64_t sent;     /* the highest index that it was offered */
     uint64_t open;     /* it may have committed up to here; below `sent` after a withdrawal */
     uint64_t at_tick;  /* `open` at the last tick */
+    uint64_t timed;    /* an offer that is not committed yet, or 0 */
+    int64_t timed_ns;  /* when that was sent */
+    int64_t paused_until_ns;
 };
 
 struct offers {
     uint64_t term; /* of the leadership that these belong to */
     struct offer_taker takers[GUARD_MEMBERS_MAX];
     unsigned n;
+    uint64_t commit_at_tick;
+    bool has_laggard; /* a voter lacks what was committed at the tick before the last */
 };
 
 void offer_note_sender(struct replica *r, raft_id member, bool takes_offers); /* of commands */

@@ -130,7 +130,7 @@ void peer_state(const struct peers *p, uint32_t id, struct peer_state *out)
 {
     const struct member *m = (const struct member *)p;
 
-    *out = (struct peer_state){.up = net_is_up(m->i, id - 1), .can = STORE_LEVEL, .said = ""};
+    *out = (struct peer_state){.up = net_is_up(m->i, id - 1), .can = STORE_LEVEL, .said = "", .round_trip_ns = NS_OF(2 * world.knobs.net_max)};
 }
 
 /* The simulated network takes each message at once. */

@@ -268,6 +268,37 @@ static void reads_go_on_while_the_disks_of_both_followers_hang(void)
     }
 }
 
+static void reads_do_not_wait_for_slow_followers_again(void)
+{
+    struct member *leader = begin(3), *follower = play_other(leader, 0);
+    const struct call *read;
+
+    for (unsigned i = 0; i < 2; i++)
+        play_other(leader, i)->disk.delay = 30 * MS;
+    EXPECT(play_wait(play_append(follower, "f", "!", 1)) == 0 && n_offers == 1);
+    play_run(60 * MS);
+    (void)play_append(follower, "f", "!", 1);
+    play_run(5 * MS);
+    read = play_barrier(leader);
+    WITHIN(5, read->answered);
+    play_run(1100 * MS);
+    EXPECT(play_wait(play_append(follower, "f", "!", 1)) == 0 && n_offers == 2);
+}
+
+/* Nobody could confirm a withdrawal here, nor commit the entry. */
+static void reads_go_on_if_the_writer_fails_beside_a_hanging_disk(void)
+{
+    struct member *leader = begin(3), *follower = play_other(leader, 0);
+
+    play_other(leader, 1)->disk.delay = (uint64_t)HANG_MS * MS;
+    EXPECT(play_put(leader, "g", "") == 0);
+    play_run(150 * MS);
+    (void)append_unheard(follower, leader);
+    play_pause(follower);
+    play_run(5 * MS);
+    EXPECT(play_reads(leader, "f", "old"));
+}
+
 const struct scene scenes_offers[] = {
     SCENE(a_follower_waits_for_one_flush_and_one_round_trip),
     SCENE(so_it_does_while_all_have_read_leases),
@@ -284,5 +315,8 @@ const struct scene scenes_offers[] = {
     SCENE(a_withdrawal_leaves_what_the_follower_has_stored),
     SCENE_OF_RULE(reads_go_on_while_the_disks_of_both_followers_hang,
                   "replica.offer.without.withdrawal"),
+    SCENE_OF_RULE(reads_do_not_wait_for_slow_followers_again, "replica.offer.without.slow"),
+    SCENE_OF_RULE(reads_go_on_if_the_writer_fails_beside_a_hanging_disk,
+                  "replica.offer.without.laggard"),
     {},
 };
