@@ -5,6 +5,7 @@ the file once the majority is back. A line with "waiting" says that it is time f
 """
 
 import os
+import resource
 import signal
 import sys
 import threading
@@ -53,6 +54,7 @@ def start_crowd(path: Path) -> int:
 
 def main() -> None:
     path, daemon = Path(sys.argv[1]), sys.argv[2]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     before = memory_of(daemon)
     for _ in range(KILLED_CROWDS):
         pid = start_crowd(path)
