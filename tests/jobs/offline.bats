@@ -241,6 +241,7 @@ said_offline() { [ "$(grep -c 'has lost the majority' "$M1.log")" -gt "$1" ]; }
     use 4s --timeout 1s --close-timeout 1s
     write_on 2 "$T/first.site" "server { listen 127.0.0.1:$port; return 200 first; }"
     echo "daemon off; pid $S/pid; events {} http { access_log off; include $M1/$T/*.site; }" >"$S/conf"
+    mkdir -p /var/lib/nginx # a guest has none
     nginx -e "$S/log" -c "$S/conf" 3>&- &
     NGINX=$!
     becomes "the answer" first answer_at "$port"
