@@ -227,6 +227,10 @@ static void a_lease_that_the_leader_has_not_applied_yet_is_not_gone(void **state
     assert_int_equal(answer.n_gone, 2);
     question.applied++;
     ask(question);
+    assert_int_equal(n_answers, 1); /* it waits a moment for the grant */
+    now_ns += 50 * MS;
+    tenure_confirm(&member);
+    assert_int_equal(n_answers, 2);
     assert_int_equal(answer.n_gone, 0);
     id = LEASE;
     grant(LEASE, TTL_NS);
