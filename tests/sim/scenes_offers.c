@@ -95,16 +95,19 @@ static void a_lost_offer_costs_a_round_trip(void)
     EXPECT(c->err == 0);
 }
 
-static void renewed(struct replica_request *req, int err, int64_t, uint64_t)
+static uint64_t lease;
+static bool is_renewed;
+
+static void renewed(struct replica_request *, int err, int64_t, uint64_t)
 {
     EXPECT(err == 0);
-    *(bool *)req->data = true;
+    is_renewed = true;
 }
 
-static void granted(struct replica_request *req, int err, int64_t, uint64_t lease)
+static void granted(struct replica_request *, int err, int64_t, uint64_t id)
 {
     EXPECT(err == 0);
-    *(uint64_t *)req->data = lease;
+    lease = id;
 }
 
 /* The leader hears of no flush of a follower until the renewal has come. */
@@ -115,10 +118,7 @@ static void a_lease_can_be_renewed_before_the_leader_knows_it(void)
                                 .flags = STORE_LEASE_GRANT,
                                 .rev = INT64_C(60000000000),
                                 .name = {"l", 1}};
-    uint64_t lease = 0;
-    bool is_renewed = false;
-    struct replica_request grant = {.data = &lease, .cb = granted};
-    struct replica_request renewal = {.data = &is_renewed, .cb = renewed};
+    struct replica_request grant = {.cb = granted}, renewal = {.cb = renewed};
 
     play_other(leader, 1)->disk.delay = 15 * MS;
     follower->disk.delay = 2 * MS;
