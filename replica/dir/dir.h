@@ -58,7 +58,6 @@
 #define DIR_SEEN "seen"
 #define DIR_WITNESSED "witnessed"
 #define DIR_FORMER_IDS "former-ids"
-#define DIR_WRITERS "writers"
 #define DIR_LATE_ENDS "writers.late"
 #define DIR_REPLACED "replaced"
 #define DIR_NEXT "next"
