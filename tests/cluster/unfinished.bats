@@ -4,10 +4,11 @@
 load ../lib/harness
 load ../lib/cluster
 load ../lib/commands
+load ../lib/linger
 load ../lib/readers
 load ../lib/recipes
 setup_file() {
-    export QUORUMFS_TEST_FIRST_LEVEL=8 QUORUMFS_TEST_MARKER_BYTES=1000000 # the log is short
+    export QUORUMFS_TEST_FIRST_LEVEL=8 QUORUMFS_TEST_MARKER_BYTES=60000 # the log is short
     cluster_file 3 && allow_readers
 }
 teardown_file() { readers_end && cluster_file_end; }
@@ -77,7 +78,7 @@ restart_member() { member_end "$1" && members_start "$1"; }
 @test "a file is still finished after a restart, if its writer's end has made no revision" {
     begin_writing
     end writer
-    within 60 quorumfs wait "$M2/$T/f"
+    quorumfs wait "$M2/$T/f"
     restart_member 2
     quorumfs wait "$M2/$T/f" --timeout 10s
 }
@@ -98,15 +99,12 @@ restart_member() { member_end "$1" && members_start "$1"; }
     hand_over 1
     QFS_EXAMPLES=/usr/bin start events inotifywait -m --format '%f %e' "$M2/$T"
     wait_until 60 grep 'Watches established' "$S/events.err"
-    member_pause 2
-    for i in {1..40}; do write_on 1 "$T.small" "$i"; done
-    for _ in {1..20}; do head -c 1M /dev/urandom >"$M1/$T.large"; done
+    on 2 away HUP
     QFS_EXAMPLES=/usr/bin start writer env bash -c 'exec >>"$0"; echo half; exec sleep inf' "$M1/$T/f"
     wait_until 60 file_is 3 "$T/f" half
-    for i in {1..40}; do write_on 1 "$T.small" "$i"; done
-    for _ in {1..10}; do head -c 1M /dev/urandom >"$M1/$T.large"; done
-    member_resume 2
-    wait_until 60 grep 'is installed' "$QFS_ROOT/m2.log"
+    for i in {1..60}; do head -c 100K /dev/urandom >"$M1/$T.large$i"; done # more than the log keeps
+    on 2 back
+    wait_until 10 grep 'is installed' "$QFS_ROOT/m2.log"
     mkdir "$M1/$T/mark"
     wait_until 60 grep '^mark CREATE' "$S/events.out"
     same closes "$(grep -c '^f CLOSE_WRITE' "$S/events.out")" 0
