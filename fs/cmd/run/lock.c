@@ -410,6 +410,9 @@ static int keep(struct child *child, void *data)
  * With a token the guard ends it. If that is killed too, this process adopts it and does so. */
 static int run_job(struct lock *l)
 {
+    /* If a signal ends the job, this process dies of it too. The lock must not end before that,
+     * since its end would commit the half that `lock NAME COMMAND > FILE` has written. */
+    const int until_death = l->fd < 0 ? -1 : fcntl(l->fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
     struct child orphans = {.signals = -1, .wrapper = -1};
     int status;
 
@@ -419,6 +422,8 @@ static int run_job(struct lock *l)
         (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
     }
     status = child_run(l->c, (int[]){l->fd, l->shared}, l->grace_ns, keep, l);
+    if (until_death >= 0)
+        close(until_death);
     if (l->by_token)
         token_lock_disconnect(l->by_token);
     if (l->by_token && l->c->why->len && child_end(&orphans))
