@@ -69,8 +69,9 @@ void subscription_fill_gaps(struct subscription *s);
 /* After the open. A file's events then come only when it is finished. If its writer ends without a
  * further commit, a `put` comes late, with the revision that the subscription has reached. */
 void subscription_hold_back(struct subscription *s);
-/* After that, for one that goes on where another has ended: it also awaits what that one held. */
-int subscription_resume(struct subscription *s);
+/* After that, it awaits the files that are unfinished at its beginning. One that `resumes` where
+ * another has ended also awaits what that one has held back. */
+int subscription_await_writers(struct subscription *s, bool resumes);
 /* If the path is an unfinished file at that revision, an event comes when its writer is done. */
 int subscription_find_writer(struct subscription *s, int64_t rev, bool *is_unfinished);
 /* Fills the empty `out` with the events of whole revisions, or returns without any after a short

@@ -68,8 +68,8 @@ int client_watch(struct client *c)
     status = subscription_open(c, path, c->words[0], c->option[CLIENT_SINCE], &s);
     s.ends_with_output = !c->run;
     subscription_hold_back(&s);
-    if (!status && c->option[CLIENT_SINCE])
-        status = subscription_resume(&s);
+    if (!status)
+        status = subscription_await_writers(&s, c->option[CLIENT_SINCE]);
     if (!status)
         subscription_fill_gaps(&s);
     if (!status && c->columns)
