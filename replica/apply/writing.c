@@ -288,6 +288,17 @@ struct replica_version replica_version_of(struct replica *r, uint64_t ino, int64
     return version;
 }
 
+void replica_open_writers(struct replica *r, void (*cb)(void *data, const struct store_writing *w),
+                          void *data)
+{
+    struct writing *w = &r->applier.writing;
+
+    pthread_mutex_lock(&w->lock);
+    for (const struct open_writer *o = w->open; o; o = o->hh.next)
+        cb(data, &o->row);
+    pthread_mutex_unlock(&w->lock);
+}
+
 /* ---- Life ---- */
 
 void writing_init(struct writing *w)

@@ -145,6 +145,19 @@ void replay__writers_load(struct replay *r, const struct notebook *book)
     }
 }
 
+static void add_unknown(void *data, const struct store_writing *row)
+{
+    struct replay_writer *w = find(data, row->ino) ? NULL : edit(data, row->ino);
+
+    if (w)
+        w->file = (struct unfinished){row->ino, row->session, row->first, row->content};
+}
+
+void replay__writers_complete(struct replay *r, struct replica *replica)
+{
+    replica_open_writers(replica, add_unknown, r);
+}
+
 void replay__writers_fini(struct replay *r)
 {
     while (r->writers)
