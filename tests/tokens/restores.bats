@@ -84,6 +84,33 @@ outlive_two_restores() {
     wait_until 60 quorumfs rollout "$M1/$T/nginx"
 }
 
+# Each of these keys still has a certificate of member 1 behind its own.
+@test "the key of a member that was removed or has rotated it since is refused" {
+    local id
+    begin 1
+    allow_log '2 voters tolerate'
+    for id in 2 3; do
+        quorumfs member add -o "join$id" --mount "$M1"
+        quorumfs join "$QFS_ROOT/d$id" "join$id" --listen "127.0.0.1:$(free_port)"
+        members_start "$id" && cd "$S" || return 1
+        cp "$QFS_ROOT/d$id/member.pem" "old$id.pem"
+    done
+    wait_until 60 quorumfs status "$M1" --wait
+    quorumfs member rotate-key --mount "$QFS_ROOT/m2"
+    wait_until 60 eval "! cmp -s old2.pem '$QFS_ROOT/d2/member.pem'"
+    member_kill 3 && cd "$S" || return 1
+    quorumfs member remove 3 --mount "$M1"
+    make_token --read "$T/nginx"
+    cp "$QFS_ROOT/d2/member.pem" new2.pem
+    quorumfs backup "$M1" backup.db
+    member_kill 2
+    all_killed && cd "$S" || return 1
+    fails_with 'its key is not that of member 2' quorumfs restore backup.db new --member-key old2.pem
+    fails_with 'member 3 was removed' quorumfs restore backup.db new --member-key old3.pem
+    restore_as 4 --member-key new2.pem
+    same 'by the token' "$(stranger get "$T/nginx/conf" --token-file line)" 1
+}
+
 @test "a backup alone makes no member, and rollout names who is cut off" {
     begin 1
     make_token --read "$T/nginx"
