@@ -94,11 +94,15 @@ restart_member() { member_end "$1" && members_start "$1"; }
     resumes_with 2 "$before" 'put f put last'
 }
 
+watch_closes() { # on member 2
+    QFS_EXAMPLES=/usr/bin start events inotifywait -m --format '%f %e' "$M2/$T"
+    wait_until 60 grep 'Watches established' "$S/events.err"
+}
+
 @test "a member that catches up by a copy of the database tells inotify of no close" {
     needs_failpoints
     hand_over 1
-    QFS_EXAMPLES=/usr/bin start events inotifywait -m --format '%f %e' "$M2/$T"
-    wait_until 60 grep 'Watches established' "$S/events.err"
+    watch_closes
     on 2 away HUP
     QFS_EXAMPLES=/usr/bin start writer env bash -c 'exec >>"$0"; echo half; exec sleep inf' "$M1/$T/f"
     wait_until 60 file_is 3 "$T/f" half
@@ -115,7 +119,8 @@ restart_member() { member_end "$1" && members_start "$1"; }
 @test "no file is unfinished in a restored cluster, which has none of the writers" {
     begin_writing
     quorumfs backup "$S/backup.db" --mount "$M2"
-    quorumfs restore "$S/backup.db" "$QFS_ROOT/d9"
+    quorumfs restore "$S/backup.db" "$QFS_ROOT/d9" 2>warnings
+    same warnings "$(grep -o '"[^"]*" was being written' warnings)" "\"$T/f\" was being written"
     members_start 9
     quorumfs wait "$QFS_ROOT/m9/$T/f" --timeout 10s
     member_stop 9
@@ -151,9 +156,12 @@ resumes_with() {
 
 @test "a file is finished when its writer's daemon has crashed" {
     begin_writing
+    restart_member 2
+    watch_closes
     await_writer
     member_kill 1
     end writer
     members_start 1
     exits waiter 0
+    wait_until 10 grep '^f CLOSE_WRITE' "$S/events.out"
 }

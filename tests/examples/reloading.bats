@@ -74,6 +74,7 @@ every_way_of_watching() { # HALF REST
     each_way absent WAY.copy/f
     each_way by WAY late wait d/f --value "$1$2"
     each_way by WAY once follow d WAY.once --once --timeout 1h
+    each_way says WAY.once "waits for the writer of \"$T/d/f\""
     each_way says WAY.latest "waits for the writer of \"$T/d/f\""
     each_way absent WAY.wait.exit
     each_way absent WAY.once.exit
@@ -94,6 +95,26 @@ every_way_of_watching() { # HALF REST
 
 @test "no way of watching acts on the half of a slow, locking writer" { every_way_of_watching half +rest; }
 @test "each way of watching acts when a writer ends without a further change" { every_way_of_watching all ''; }
+
+@test "a watch that begins beside an unfinished file reports its end, and no older one" {
+    begin_writing "$D/old" all ''
+    finish_writing
+    begin_writing "$D/f" all ''
+    each_way by WAY each watch d -- sh -c 'echo "${QUORUMFS_PATH##*/}"'
+    each_way wait_until 60 is_watching WAY.each
+    finish_writing
+    each_way becomes "what watch has handled" f handled WAY.each
+}
+
+@test "the end of lock's job by a signal publishes no half of its output" {
+    local round
+    for round in 1 2 3; do
+        echo "old$round" >"$D/f"
+        run bash -c '"$0" lock "$1" job -- sh -c "echo half; kill -9 \$\$" >"$2"' "$QUORUMFS" "$M1" "$D/f"
+        same status "$status" 137
+        same content "$(quorumfs lock "$M1" job --timeout 0 -- cat "$D/f")" "old$round"
+    done
+}
 
 @test "a file that is renamed into place is finished, although its writer keeps it open" {
     echo old >"$D/f"
