@@ -235,6 +235,7 @@ signal.pause()' "$D"/{empty,log,large,new}
     each_way by WAY once follow d WAY.once --once --timeout 1s
     for way in "${WAYS[@]}"; do
         exits "$way.once" 0
+        grep -q 'and 3 more are still being written, so the copy lacks' "$way.once.err"
         same "the names by $way" "$(cd "$way.once" && echo *)" 'conf empty large log'
         same "the copy by $way" "$(cat "$way.once"/{conf,empty,log} | xargs)" '2 old'
         cmp large "$way.once/large"
