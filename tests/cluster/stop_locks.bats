@@ -77,6 +77,15 @@ successor() {
     becomes job clean cat said
 }
 
+@test "nor does it signal quorumfs lock if that writes into the tree" {
+    allow_log 'are dropped: |are lost: '
+    job 'echo clean >>said; exit' sh -c 'exec "$@" >"$0"' "$M2/$T.out" \
+        "$QUORUMFS" lock "$M2/.quorum/locks/$T" --
+    same "processes that it ends" "$("$QUORUMFS" stop --end-holders 60s "$M2")" ''
+    on 2 daemon_gone 0
+    becomes job clean cat said
+}
+
 @test "--end-holders lets a child without the descriptor finish, and spares others" {
     write_on 1 "$T.other" old
     actor_start A

@@ -18,6 +18,8 @@
 #include <sys/file.h>
 #include <sys/inotify.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <sys/xattr.h>
@@ -26,6 +28,7 @@
 
 #include "fs/cmd/base/child.h"
 #include "fs/cmd/base/path.h"
+#include "fs/cmd/base/processes.h"
 #include "fs/cmd/base/show.h"
 #include "fs/cmd/base/watchdog.h"
 #include "fs/cmd/endpoint/endpoint.h"
@@ -406,13 +409,36 @@ static int keep(struct child *child, void *data)
     return lost || l->lost ? OPTS_EXIT_FAILED : 0;
 }
 
+static dev_t device_of(int fd)
+{
+    struct statx st;
+
+    return statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &st)
+               ? 0
+               : makedev(st.stx_dev_major, st.stx_dev_minor);
+}
+
+/* The lock's end commits what was written to FILE of `lock NAME COMMAND > FILE`, unless this
+ * process is dead. It dies of the signal that ends the job, so it must hold the lock until then.
+ * Returns a descriptor for that, or -1 if it has inherited no such file. */
+static int hold_for_output(const struct lock *l)
+{
+    bool has_output = false;
+
+    if (l->fd < 0)
+        return -1;
+    for (struct file_scan file = {.pid = getpid()}; process_next_file(&file);)
+        has_output = has_output || (fcntl(file.fd, F_GETFD) == 0 &&
+                                    (fcntl(file.fd, F_GETFL) & O_ACCMODE) != O_RDONLY &&
+                                    device_of(file.fd) == device_of(l->fd));
+    return has_output ? fcntl(l->fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1) : -1;
+}
+
 /* On a mount, what the job has started holds the lock by its descriptors if the keeper is killed.
  * With a token the guard ends it. If that is killed too, this process adopts it and does so. */
 static int run_job(struct lock *l)
 {
-    /* If a signal ends the job, this process dies of it too. The lock must not end before that,
-     * since its end would commit the half that `lock NAME COMMAND > FILE` has written. */
-    const int until_death = l->fd < 0 ? -1 : fcntl(l->fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+    const int until_death = hold_for_output(l);
     struct child orphans = {.signals = -1, .wrapper = -1};
     int status;
 
