@@ -49,15 +49,22 @@ fill_history() {
     becomes backlog 0 backlog
 }
 
+# Sets `all` and `limited`. It fails if the member has forgotten more of the history meanwhile.
+read_both_logs() { # read_both_logs FORM
+    all=$(quorumfs log "$MNT/app" "$1" 2>&1)
+    limited=$(quorumfs log "$MNT/app" "$1" -n 1000 2>&1)
+    [ "$(quorumfs log "$MNT/app" "$1" 2>&1)" = "$all" ]
+}
+
 @test "log -n and rollback go back as far as the history does, and say where that ends" {
-    local form all
+    local form all limited
     daemon_start
     fill_history
     becomes backlog 0 backlog
     for form in --revisions --saves; do
-        all=$(quorumfs log "$MNT/app" $form 2>&1)
+        wait_until 60 read_both_logs $form
         [[ $all == *'has been compacted'* ]]
-        same "log $form" "$(quorumfs log "$MNT/app" $form -n 1000 2>&1)" "$all"
+        same "log $form" "$limited" "$all"
     done
     echo three >three && quorumfs publish three "$MNT/app/conf"
     quorumfs rollback "$MNT/app"
