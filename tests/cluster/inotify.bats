@@ -98,6 +98,18 @@ on_each() {
     on_each 'echo v > f; echo w > g' 'syscall exchange f g' f g
 }
 
+@test "a content is told by its own name, although the store has the next rename already" {
+    local id
+    needs_failpoints
+    allow_coming_and_going
+    for id in $(members); do
+        member_end "$id"
+        QUORUMFS_FAILPOINTS=store.committed=stall:40,replayer.call=stall:52 members_start "$id"
+    done
+    on_each 'echo v > f' 'sed -i s/v/w/ f'
+    for id in $(members); do member_end "$id" && members_start "$id"; done
+}
+
 @test "tools: an editor, sed -i, cp -r, mv of a new directory over a configuration" {
     on_each 'echo v > f' 'sed -i s/v/w/ f; chmod 600 f; rm f'
     on_each : 'mkdir new; echo a > new/a; mv new conf; mkdir new; echo b > new/a; syscall exchange new conf > /dev/null; rm new/a; rmdir new'
