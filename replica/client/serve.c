@@ -160,9 +160,7 @@ int serve_wait(struct replica *r, int64_t until_ns)
 
     pthread_mutex_lock(&s->lock);
     while (!s->introduced && !s->err && !atomic_load(&s->no_room)) {
-        if (until_ns == 0)
-            pthread_cond_wait(&s->changed, &s->lock);
-        else if (!cond_wait_until(&s->changed, &s->lock, until_ns))
+        if (!cond_wait_until(&s->changed, &s->lock, until_ns))
             break;
     }
     err = s->ready ? 0 : s->err ? s->err : atomic_load(&s->no_room) ? QE_DISKFULL : QE_TIMEDOUT;

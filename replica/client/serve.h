@@ -42,8 +42,8 @@ void serve_introduced(struct replica *r);        /* the loop: the start need not
 void serve_tick(struct replica *r, int64_t now_ns); /* raft loop: what was refused is asked again */
 void serve_note(struct replica *r, int err);     /* ino.c: numbers have come, or will not */
 bool serve_is_ready(struct replica *r);          /* any thread */
-/* Waits until `introduced`, until an error or `no_room`, or until clock_boottime_ns() is until_ns
- * (0: never). 0 if it is `ready` then; else the error, QE_DISKFULL, or QE_TIMEDOUT. */
+/* Waits until `introduced`, until an error or `no_room`, or until clock_boottime_ns() is until_ns.
+ * 0 if it is `ready` then; else the error, QE_DISKFULL, or QE_TIMEDOUT. */
 int serve_wait(struct replica *r, int64_t until_ns);
 
 #endif
