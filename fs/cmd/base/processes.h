@@ -54,6 +54,7 @@ struct pid_list {
 };
 
 void pid_list_add(struct pid_list *list, pid_t pid);
+bool pid_list_has(const struct pid_list *list, pid_t pid);
 /* Adds the descendants of this process, without the `spared` ones and theirs. */
 void pid_list_add_descendants(struct pid_list *list, const struct pid_list *spared);
 /* Adds the orphans that this process has adopted, and that have left `session`. */
