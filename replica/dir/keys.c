@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "replica/replica.h"
 #include "store/base/err.h"
@@ -145,15 +146,31 @@ static void drop_chain(struct keys *k)
         X509_free(k->chain[--k->n]);
 }
 
+unsigned keys_count_of(const struct keys *k, const uint8_t cluster[STORE_CLUSTER_ID_SIZE])
+{
+    struct keys_name name;
+    unsigned n = 0;
+
+    while (n < k->n && !keys_read_name(k->chain[n], &name) && !memcmp(name.cluster, cluster, sizeof name.cluster))
+        n++;
+    return n;
+}
+
+unsigned keys_count_kept(const struct keys *by, const uint8_t cluster[STORE_CLUSTER_ID_SIZE])
+{
+    return keys_count_of(by, cluster) >= KEYS_CLUSTER_MAX ? KEYS_CLUSTER_MAX - 1 : MIN(by->n, KEYS_CHAIN_MAX - 1);
+}
+
 int keys_certify(struct keys *k, const struct keys_name *name, const struct keys *by)
 {
+    const unsigned n_kept = by ? keys_count_kept(by, name->cluster) : 0;
     X509 *own = certificate(name, k->key, by ? by->key : k->key);
 
     if (!own)
         return replica_openssl_error();
     drop_chain(k);
     k->chain[k->n++] = own;
-    for (unsigned i = 0; by && i < by->n && k->n < KEYS_CHAIN_MAX; i++) {
+    for (unsigned i = 0; i < n_kept; i++) {
         X509_up_ref(by->chain[i]);
         k->chain[k->n++] = by->chain[i];
     }
@@ -179,10 +196,11 @@ static int put_der(X509 *cert, struct buf *out)
 
 int keys_vouch(const struct keys *by, const struct keys_name *name, EVP_PKEY *key, struct buf *out)
 {
+    const unsigned n_kept = keys_count_kept(by, name->cluster);
     X509 *cert = certificate(name, key, by->key);
     int err = cert ? put_der(cert, out) : replica_openssl_error();
 
-    for (unsigned i = 0; !err && i < by->n && i < KEYS_CHAIN_MAX - 1; i++)
+    for (unsigned i = 0; !err && i < n_kept; i++)
         err = put_der(by->chain[i], out);
     X509_free(cert);
     return err;

@@ -10,7 +10,8 @@
 #include "store/store.h"
 
 enum {
-    KEYS_CHAIN_MAX = 8,   /* the own certificate, and those that vouch for it */
+    KEYS_CHAIN_MAX = 16,   /* the own certificate, and those that vouch for it */
+    KEYS_CLUSTER_MAX = 8,  /* how many of them are of the own cluster. The others are from before a restore */
     KEYS_SECRET_SIZE = 16, /* of an invitation */
 };
 
@@ -37,6 +38,11 @@ X509 *keys_link(const struct keys *k, EVP_PKEY *by);                            
 int keys_read(struct keys *k, const void *text, size_t len);                          /* PEM: the key and its chain */
 int keys_write(const struct keys *k, struct buf *out);
 void keys_fini(struct keys *k);
+
+/* How many certificates at the beginning of the chain are of that cluster. */
+unsigned keys_count_of(const struct keys *k, const uint8_t cluster[STORE_CLUSTER_ID_SIZE]);
+/* How many certificates of `by` follow one that it signs for a member of that cluster. */
+unsigned keys_count_kept(const struct keys *by, const uint8_t cluster[STORE_CLUSTER_ID_SIZE]);
 
 /* A certificate for somebody else's key, and `by`'s chain behind it: DER, one after the other. */
 int keys_vouch(const struct keys *by, const struct keys_name *name, EVP_PKEY *key, struct buf *out);

@@ -84,6 +84,35 @@ outlive_two_restores() {
     wait_until 60 quorumfs rollout "$M1/$T/nginx"
 }
 
+rotate_key() { # rotate_key MOUNT [OPTION]
+    local key=$1/.quorum/members/1/key old
+    old=$(<"$key")
+    quorumfs member rotate-key "$@" && wait_until 30 eval '[ "$(<"$key")" != "$old" ]'
+}
+
+@test "a token outlives a restore although the member has had as many keys as it can show" {
+    local m4
+    begin 1
+    m4=$QFS_ROOT/m4
+    allow_log '2 voters tolerate|a write was refused file="members/1/key"'
+    make_token --read "$T/nginx"
+    for _ in {1..6}; do rotate_key "$M1"; done
+    fails_with 'would drop its oldest key' quorumfs member rotate-key "$M1"
+    lose_all
+    restore_as 4 --member-key "$QFS_ROOT/d1/member.pem"
+    same 'after the restore' "$(stranger get "$T/nginx/conf" --token-file line)" 1
+    for _ in {1..7}; do rotate_key "$m4"; done
+    member_stop 4 && members_start 4 && cd "$S" || return 1
+    same 'after seven more keys' "$(stranger get "$T/nginx/conf" --token-file line)" 1
+    fails_with 'would drop its oldest key' quorumfs member rotate-key "$m4"
+
+    quorumfs backup "$m4" backup.db
+    quorumfs restore backup.db new --member-key "$QFS_ROOT/d4/member.pem" 2>said
+    grep 'members will not show the oldest one' said
+    rotate_key "$m4" --force
+    same certificates "$(grep -c 'BEGIN CERTIFICATE' "$QFS_ROOT/d4/member.pem")" 8
+}
+
 # Each of these keys still has a certificate of member 1 behind its own.
 @test "the key of a member that was removed or has rotated it since is refused" {
     local id
