@@ -146,6 +146,14 @@ static void drop_chain(struct keys *k)
         X509_free(k->chain[--k->n]);
 }
 
+bool keys_has_first(const struct keys *k)
+{
+    const bool has_first = k->n && X509_verify(k->chain[k->n - 1], X509_get0_pubkey(k->chain[k->n - 1])) == 1;
+
+    ERR_clear_error();
+    return has_first;
+}
+
 unsigned keys_count_of(const struct keys *k, const uint8_t cluster[STORE_CLUSTER_ID_SIZE])
 {
     struct keys_name name;

@@ -39,6 +39,8 @@ int keys_read(struct keys *k, const void *text, size_t len);                    
 int keys_write(const struct keys *k, struct buf *out);
 void keys_fini(struct keys *k);
 
+/* Whether the chain still ends with a certificate that has signed itself. */
+bool keys_has_first(const struct keys *k);
 /* How many certificates at the beginning of the chain are of that cluster. */
 unsigned keys_count_of(const struct keys *k, const uint8_t cluster[STORE_CLUSTER_ID_SIZE]);
 /* How many certificates of `by` follow one that it signs for a member of that cluster. */

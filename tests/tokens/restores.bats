@@ -94,12 +94,13 @@ rotate_key() { # rotate_key MOUNT [OPTION]
     local m4
     begin 1
     m4=$QFS_ROOT/m4
-    allow_log '2 voters tolerate|a write was refused file="members/1/key"'
+    allow_log 'a write was refused file="members/1/key"'
     make_token --read "$T/nginx"
     for _ in {1..6}; do rotate_key "$M1"; done
     fails_with 'would drop its oldest key' quorumfs member rotate-key "$M1"
     lose_all
-    restore_as 4 --member-key "$QFS_ROOT/d1/member.pem"
+    restore_as 4 --member-key "$QFS_ROOT/d1/member.pem" 2>said
+    same warnings "$(grep -c 'will not show' said)" 0
     same 'after the restore' "$(stranger get "$T/nginx/conf" --token-file line)" 1
     for _ in {1..7}; do rotate_key "$m4"; done
     member_stop 4 && members_start 4 && cd "$S" || return 1
@@ -107,10 +108,12 @@ rotate_key() { # rotate_key MOUNT [OPTION]
     fails_with 'would drop its oldest key' quorumfs member rotate-key "$m4"
 
     quorumfs backup "$m4" backup.db
-    quorumfs restore backup.db new --member-key "$QFS_ROOT/d4/member.pem" 2>said
-    grep 'members will not show the oldest one' said
+    quorumfs restore backup.db full --member-key "$QFS_ROOT/d4/member.pem" 2>said
+    grep 'will not show the oldest one' said
     rotate_key "$m4" --force
     same certificates "$(grep -c 'BEGIN CERTIFICATE' "$QFS_ROOT/d4/member.pem")" 8
+    quorumfs restore backup.db cut --member-key "$QFS_ROOT/d4/member.pem" 2>said
+    grep 'will not show the oldest one' said
 }
 
 # Each of these keys still has a certificate of member 1 behind its own.
