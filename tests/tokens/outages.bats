@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Commands that keep running while members stop and start.
+# Commands that keep running while members stop, start or compact.
 # shellcheck disable=SC2016,SC2153,SC2154
 load ../lib/harness
 load ../lib/cluster
@@ -132,4 +132,23 @@ END
     members_start 1
     exits_with holder 1
     test -e "$S/cleaned"
+}
+
+# The member rings once for the gap and the change, since both come while the command runs.
+# "early" may be read before the watcher has asked for rings.
+@test "watch by a token reports a change that comes right behind a compaction" {
+    local dir=$M1/$T/nginx value
+    make_token --publish "$T/nginx"
+    start_stranger watch "$T/nginx" --token-file line --since "$(<"$M1/.quorum/revision")" -- \
+        sh -c 'echo "$QUORUMFS_PATH"; until [ -e "${QUORUMFS_PATH##*/}.done" ]; do sleep 0.1; done'
+    touch early.done behind.done
+    quorumfs put "$dir/early" 1
+    wait_until 60 grep -q early out
+    quorumfs put "$dir/busy" 1
+    wait_until 60 grep -q busy out
+    for value in 1 2; do quorumfs put "$M1/$T/other" "$value"; done
+    quorumfs compact head --mount "$M1"
+    quorumfs put "$dir/behind" 1
+    touch busy.done
+    wait_until 60 grep -q behind out
 }
