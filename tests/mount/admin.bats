@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Mounting on machines that are a little different, and refusals that say what is the matter.
 load ../lib/harness
+load ../lib/cluster
 load ../lib/alone
 
 as_nobody() { within 30 setpriv --reuid=65534 --regid=65534 --clear-groups ./program "$@"; }
@@ -53,6 +54,14 @@ stop_background() { unmount "$MNT" && wait_until 10 flock -n "$DIR/lock" true; }
     quorumfs init "$DIR" --closed yes --advertise 127.0.0.1:1
     daemon_start
     grep 'advertise opens no port: also set listen' "$MNT.log"
+}
+
+@test "on a slow disk too, TLS can be turned on right after the first mount" {
+    needs_failpoints
+    quorumfs init "$DIR" --listen "127.0.0.1:$(next_ports)"
+    QUORUMFS_FAILPOINTS=replica.store=stall:1000 daemon_start
+    echo yes >"$MNT/.quorum/config/closed"
+    quorumfs member add --mount "$MNT" -o join.token
 }
 
 @test "member add asks for an address before it advises to close the cluster" {
