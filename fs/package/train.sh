@@ -47,6 +47,7 @@ for n in 1 2 3; do
     daemons+=($!)
 done
 for n in 1 2 3; do "$quorumfs" status "$work/mount$n" --wait --timeout 1m; done
+"$etcdload" fill -n 50 127.0.0.1:2371 >/dev/null # `range` expects all keys, however slow the machine is
 for n in 1 2 3; do
     (cd "mount$n" && use_files $n)
     use_api "127.0.0.1:237$n"
