@@ -18,16 +18,10 @@ token() { quorumfs token "$@" --mount "$M1"; }
 create() { token create "$1" --read k -o "$1.token" "${@:2}"; }
 works() { same "k by $1" "$(quorumfs get k --token-file "$1.token")" v; }
 key() { cat "$M1/.quorum/members/1/key"; }
-key_is_not() { [ "$(key)" != "$1" ]; }
 all_have_applied() { (($(sort -n "$M1"/.quorum/members/[123]/applied | head -1) >= $1)); }
 
 rotate() { # rotate TIMES [OPTION]
-    local old
-    for _ in $(seq "$1"); do
-        old=$(key)
-        quorumfs member rotate-key "$M1" "${@:2}" || return 1
-        wait_until 30 key_is_not "$old" || return 1
-    done
+    for _ in $(seq "$1"); do rotate_key "$M1" "${@:2}" || return 1; done
 }
 
 is_refused() {

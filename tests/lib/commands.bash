@@ -18,6 +18,15 @@ ends_with() {
         fail "${*:3}: expected status $1 and '$2', seen $status and '$said'"
 }
 
+content_is_not() { [ "$(<"$1")" != "$2" ]; } # content_is_not FILE TEXT
+
+# rotate_key MOUNT [OPTION]: replaces the key of member 1, and waits until the cluster knows the new one.
+rotate_key() {
+    local key=$1/.quorum/members/1/key old
+    old=$(<"$key")
+    quorumfs member rotate-key "$@" && wait_until 30 content_is_not "$key" "$old"
+}
+
 # json EXPRESSION: prints an expression of Python about `j`, for each line of JSON on stdin.
 json() { python3 -I -S -c "import json, sys
 for line in sys.stdin.buffer: j = json.loads(line.decode()); print($1)"; }

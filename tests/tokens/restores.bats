@@ -84,14 +84,6 @@ outlive_two_restores() {
     wait_until 60 quorumfs rollout "$M1/$T/nginx"
 }
 
-differs() { [ "$(<"$1")" != "$2" ]; } # differs FILE TEXT
-
-rotate_key() { # rotate_key MOUNT [OPTION]
-    local key=$1/.quorum/members/1/key old
-    old=$(<"$key")
-    quorumfs member rotate-key "$@" && wait_until 30 differs "$key" "$old"
-}
-
 @test "a token outlives a restore although the member has had as many keys as it can show" {
     local m4
     begin 1
