@@ -50,6 +50,7 @@ one_member() {
     QUORUMFS_TIMEOUT=1s as_old members_start 3
     logs 1 "member 3 at \"127.0.0.1:[0-9]+\": $UNSERVED"
     logs 3 "member 1 at .*$UNSERVED"
+    wait_until 30 timeout 5 grep -Eq "member 3 is unreachable.*$UNSERVED" m1/.quorum/health # it is renewed once a second
     is_refused quorumfs status m1
     member_kill 3
     members_start 3
